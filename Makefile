@@ -1,4 +1,4 @@
-# `make help` lists the targets, and `make suite` the test suites, whose commands are in test/tools/steps/table.go. The times are for 2 cores
+# `make help` lists the targets, and `make suite` the test suites, which test/tools/steps defines. The times are for 2 cores
 # and a warm build cache.
 GO      ?= go
 # Overrides the version that internal/cli/buildinfo defines.
@@ -14,7 +14,7 @@ export GO
 .NOTPARALLEL:
 
 help:
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build bin/quorumkv and bin/quorumctl
 	$(GO) build -ldflags '-s -w -X main.version=$(VERSION)' -o bin/ ./cmd/quorumkv ./cmd/quorumctl
@@ -50,8 +50,12 @@ generate: ## regenerate the Go code of the .proto files, docs/reference and depl
 	$(GO) run -C test/tools ./protogen
 	$(MAKE) docs manifests
 
-bench: build ## benchmark QuorumKV and etcd, and update docs/benchmarks.md; needs root (about 1 h); BENCH=-h lists the options, such as BENCH=-quick
+bench: build ## benchmark QuorumKV and etcd, and update docs/benchmarks.md; needs root (about 1 h); BENCH=-h lists the options; ALL=true adds the other measurements (3 h)
 	$(GO) run -C test -exec '$(CGROUP_EXEC)' ./bench -results ../bench-results -document ../docs/benchmarks.md $(BENCH)
+	$(if $(filter true,$(ALL)),@$(STEPS) measurements)
+
+soak: build ## search for faults on new seeds; needs root (1 h); ALL=true adds the long searches and what the release gate only samples (10 h)
+	@export QUORUMKV_SEED_BASE=$$(date +%s); echo "QUORUMKV_SEED_BASE=$$QUORUMKV_SEED_BASE"; $(STEPS) soak $(if $(filter true,$(ALL)),soak-long)
 
 dist: ## build archives, packages, images, the Ansible collection, SBOMs and checksums in dist/; options: PLATFORMS=linux/amd64, IMAGES=no
 	deploy/package/dist.sh '$(VERSION)'
@@ -60,34 +64,32 @@ release: ## build the files of make dist as a release, with release notes; see d
 	@$(STEPS) dist-tools
 	deploy/package/dist.sh --release
 
-# make help does not list the remaining targets. The manual or a generated file names most of them.
-quick:
-	@$(STEPS) format vet unit-short sim-short
-
-clean:
+clean: ## remove the programs, and the cluster of make run
 	rm -rf bin cluster.quorumkv
 
-docs:
+docs: ## regenerate only docs/reference
 	UPDATE_DOCS=1 $(GO) test -count=1 -run 'ReferenceIsCurrent$$' ./cmd/quorumkv ./cmd/quorumctl ./server
 
-manifests:
+manifests: ## regenerate only deploy/kubernetes
 	$(GO) test -C test/deploy/chart -count=1 ./... -update
 
-image: build
+image: build ## build the container image quorumkv:latest
 	docker build -t quorumkv -f deploy/Dockerfile bin
 
 # kubeadm compares tags as versions, and this one grows with each commit.
 TAG ?= $(shell deploy/package/version.sh --release)$(shell TZ=UTC git log -1 --format=-%cd --date=format-local:%Y%m%d%H%M%S 2>/dev/null)
 
-image-kubeadm: build
+image-kubeadm: build ## build the image that replaces etcd's under kubeadm; option: TAG
 	docker build -t quorumkv/etcd:$(TAG) -f deploy/kubeadm/Dockerfile bin
 
-capacity: build
+capacity: build ## measure a large store, for docs/sizing.md; options: SIZE=30 (GB), MEMBERS=3
 	$(GO) run -C test ./bench -capacity '$(or $(SIZE),30)' -members '$(or $(MEMBERS),3)'
 
-SUITE_TARGETS := availability placement chart memory-limit power-loss survival
-$(SUITE_TARGETS): build
+availability: build ## measure what clients experience during faults, against etcd; needs root (40 min)
+placement: build ## measure where the leader is after kills beside a distant member, against etcd; needs root (4 min)
+chart: build ## check the Helm chart, and that deploy/kubernetes matches it
+availability placement chart:
 	@$(STEPS) -options '$(OPTIONS)' $@
 
-.PHONY: help build run test check presubmit test-full stress suite generate bench dist release quick clean docs manifests image \
-	image-kubeadm capacity $(SUITE_TARGETS)
+.PHONY: help build run test check presubmit test-full stress suite generate bench soak dist release clean docs manifests image \
+	image-kubeadm capacity availability placement chart

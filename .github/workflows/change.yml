@@ -17,7 +17,7 @@ jobs:
   suites:
     uses: ./.github/workflows/suites.yml
     with:
-      gate: ci
+      suites: '["ci"]'
 
   platforms:
     name: make test on ${{ matrix.runner }}

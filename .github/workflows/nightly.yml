@@ -1,4 +1,4 @@
-# The suites of the release gate, with new seeds. The figures of benchmarks on a shared runner are not published.
+# The suites of the release gate, and the searches, all with new seeds.
 name: Nightly
 
 on:
@@ -13,5 +13,5 @@ jobs:
   suites:
     uses: ./.github/workflows/suites.yml
     with:
-      gate: release
+      suites: '["ci", "sim", "race", "fuzz", "zoo", "upgrade", "disks", "health", "drills", "parity", "deploy", "soak"]'
       seed-base: nightly-${{ github.run_id }}

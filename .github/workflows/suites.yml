@@ -1,41 +1,24 @@
-# Runs each suite of a gate on a runner of its own. test/tools/steps/table.go has the suites and their prerequisites.
+# Runs each of some suites on a runner of its own. test/tools/steps defines the suites and their prerequisites.
 name: Suites
 
 on:
   workflow_call:
     inputs:
-      gate: { type: string, required: true }
+      suites: { type: string, required: true, description: a JSON list of names }
       seed-base: { type: string, default: "" }
 
 permissions:
   contents: read
 
 jobs:
-  list:
-    runs-on: ubuntu-24.04
-    outputs:
-      suites: ${{ steps.list.outputs.suites }}
-    steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
-        with:
-          go-version: 1.27.x
-      - id: list
-        env:
-          GATE: ${{ inputs.gate }}
-        run: |
-          names=$(make -s suite | awk '$3 ~ /^[0-9]+$/ && (ENVIRON["GATE"] == "release" || $2 != "release") { print $1 }')
-          echo "suites=$(jq -cnR '[inputs]' <<<"$names")" >>"$GITHUB_OUTPUT"
-
   run:
     name: ${{ matrix.suite }}
-    needs: list
     runs-on: ubuntu-24.04 # has Chrome and Docker
     timeout-minutes: 240
     strategy:
       fail-fast: false
       matrix:
-        suite: ${{ fromJSON(needs.list.outputs.suites) }}
+        suite: ${{ fromJSON(inputs.suites) }}
     env:
       SUITE: ${{ matrix.suite }}
       QUORUMKV_SEED_BASE: ${{ inputs.seed-base }}
@@ -43,7 +26,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the upgrade tests build earlier releases
+          fetch-depth: 0 # the upgrade tests build the previous release
       - uses: actions/setup-go@v6
         with:
           go-version: 1.27.x

@@ -17,7 +17,7 @@ import (
 // detectionTime is longer than members take to call a link broken.
 const detectionTime = 12 * time.Second
 
-var situations = testbed.Suite[situation]{Name: "health", Dir: "testdata/situations", Draw: drawSituation, Seeds: 100}
+var situations = testbed.Suite[situation]{Name: "health-commands", Dir: "testdata/situations", Draw: drawSituation, Seeds: 100}
 
 // TestHealthCommands compares what the commands say with what the test has injected, and with its own writes through each member.
 func TestHealthCommands(t *testing.T) {

@@ -64,7 +64,7 @@ package sim
 //	26   Nondeterminism.
 //	     In: cmd/sim runs every hundredth seed twice
 //	28   Data races and goroutine leaks.
-//	     In: make suite NAME=race-quick, make suite NAME=race; goleak in the server tests
+//	     In: make suite NAME=race; goleak in the server tests
 //	29   Entries that are applied during a commit of the state file; crashes during a commit.
 //	     In: commit.go; flushinterval.go varies the time between commits from 100 ms to 30 s
 //	30   Membership changes: members are added, started, joined, promoted, demoted, moved, replaced and removed, singly or concurrently,

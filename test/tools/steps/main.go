@@ -1,5 +1,5 @@
-// Command steps runs the suites or gates that its arguments name, or else lists the suites of table.go. The Makefile calls it, and sets the
-// environment of the go command. docs/releasing.md describes the arguments release and results.
+// Command steps runs the suites that its arguments name, or else lists the suites of groups.go and table.go. The Makefile calls it, and
+// sets the environment of the go command. docs/releasing.md describes the arguments release and results.
 //
 // The suites run one at a time. Only suites that do not read the clock, such as the simulator and the static checks, run beside them at the
 // lowest priority.
@@ -31,7 +31,11 @@ func main() {
 	// The running suite gets a signal through the process group. This process must keep reading its output, or SIGPIPE would end the
 	// suite's cleanup of containers and mounts.
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	if passed, err := run(ctx, strings.Join(flag.Args(), " "), strings.Fields(*optionNames)); err != nil {
+	var given options
+	for name := range strings.FieldsSeq(*optionNames) {
+		given = append(given, name+"="+os.Getenv(name))
+	}
+	if passed, err := run(ctx, strings.Join(flag.Args(), " "), given); err != nil {
 		log.Fatal(err)
 	} else if !passed {
 		os.Exit(1)
@@ -39,7 +43,7 @@ func main() {
 }
 
 func run(ctx context.Context, names string, o options) (passed bool, err error) {
-	suites, err := selectSuites(names, o)
+	suites, err := expand(strings.Fields(names), o)
 	switch {
 	case names == "" && len(o) > 0:
 		return false, fmt.Errorf("the options %s need a suite\nName it with NAME=SUITE", *optionNames)
@@ -53,5 +57,13 @@ func run(ctx context.Context, names string, o options) (passed bool, err error) 
 	case names == "release" || names == "results":
 		return runRelease(ctx, os.Stdout, o, names == "results")
 	}
-	return err == nil && runAll(ctx, os.Stdout, suites, o, slices.Contains(gates, names)), err
+	if err != nil {
+		return false, err
+	}
+	maySkip := slices.Contains(everyday, names)
+	r := runAll(ctx, os.Stdout, suites, maySkip)
+	if s, err := find(names); err == nil && s.parts != nil && s.overBudget(r.took) != "" {
+		fmt.Printf("%s is %s. Unless the machine was busy or its caches were empty, make the longest part faster.\n", names, s.overBudget(r.took))
+	}
+	return r.passes(maySkip), nil
 }

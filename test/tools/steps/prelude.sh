@@ -6,14 +6,15 @@ export GOFLAGS="-count=1 $GOFLAGS" # the go command does not notice that a test'
 trap 'trap - INT; kill -INT $$' INT
 trap 'trap - TERM; kill -TERM $$' TERM
 
-# The earlier builds that the tests of upgrades, rollbacks and backups run.
-releases='80772fc c4c9b72 e3aa914e 0fd1b59c f55bf04e 7115c3f4'
+# The previous release, which is the only earlier commit that the tests build.
+previous=6487ac05
 
 go() { command "${GO:-go}" "$@"; }
 linux() { [ "$(uname -s)" = Linux ]; }
 tool() { go run -C test/tools "./$1" "${@:2}"; }
 sim() { tool sim/cmd/sim -quiet "$@"; }
 native_dist() { make dist PLATFORMS="linux/$(go env GOARCH)" IMAGES=no; }
+report_directory() { local dir=$PWD/drills/$(date +%Y%m%d-%H%M%S); mkdir -p "$dir"; echo "$dir"; }
 new_seeds() { export QUORUMKV_SEED_BASE=$(date +%s); echo "QUORUMKV_SEED_BASE=$QUORUMKV_SEED_BASE"; }
 
 # programs NAME... builds external programs and earlier commits, and prints their paths.
@@ -25,11 +26,6 @@ use_commit() {
 	QUORUMKV_BIN=$(programs "$1")
 	[ -n "$QUORUMKV_BIN" ] # programs only warns about a commit that this checkout lacks
 	export QUORUMKV_BIN QUORUMCTL_BIN=${QUORUMKV_BIN%/*}/quorumctl QUORUMKV_COMMIT=$1
-}
-
-# build_failing DIRECTORY FLAG... builds the commits on which the stored plans in a directory fail, if the flags ask to run them.
-build_failing() {
-	[[ " $* " != *" -stored=release "* ]] || programs $(sed -n 's/^fails-on: //p' test/faults/"$1"/*.yaml | sort -u)
 }
 
 # two_drills replaces the tests with real processes outside Linux. A missed threshold passes, because the machine may be busy.

@@ -20,7 +20,7 @@ const isRoot = `[ "$(id -u)" = 0 ]`
 var prerequisites = map[string]prerequisite{
 	"linux":           {usable: `[ "$(uname -s)" = Linux ]`},
 	"root":            {usable: isRoot},
-	"history":         {"command -v git", "git", "git cat-file -e 80772fc"}, // a shallow clone and a source archive lack the earlier releases
+	"history":         {"command -v git", "git", "git cat-file -e 6487ac05"}, // a shallow clone and a source archive lack the previous release
 	"namespaces":      {"command -v unshare && command -v mkfs.ext4", "util-linux e2fsprogs", "unshare --net --mount true && [ -w /dev/net/tun ]"},
 	"user-namespaces": {"command -v unshare", "util-linux", "unshare --user --map-root-user --net --pid --fork true"},
 	// A container has its own cgroup at the mount point. With cgroup v2, CGROUP_EXEC must start the test alone in a delegated cgroup; see

@@ -29,9 +29,12 @@ func TestMain(m *testing.M) {
 
 // fakeTable replaces the table. The suite b runs the script in the environment variable B, and cannot run if NO_B is set.
 var fakeTable = []suite{
-	{name: "a", gate: "test", script: "echo ran a"},
-	{name: "b", gate: "ci", needs: "b", script: `echo ran b; echo "soak=$SOAK flags=$*"; (eval "$B") # "$@"`},
-	{name: "c", gate: "release", script: "echo ran c"},
+	{name: "ci", parts: []string{"a", "b"}},
+	{name: "release", parts: []string{"a", "b", "c"}},
+	{name: "small", parts: []string{"b SOAK=2s SEEDS=1"}},
+	{name: "a", script: "echo ran a"},
+	{name: "b", needs: "b", script: `echo ran b; echo "soak=$SOAK flags=$*"; (eval "$B") # "$@"`},
+	{name: "c", script: "echo ran c"},
 }
 
 // fakeTools follows the real Makefile.
@@ -159,19 +162,25 @@ func TestMissingPrerequisiteFailsOnlyTheReleaseGate(t *testing.T) {
 	p, hint := newFakeProject(t), " did not run: this machine lacks b; Debian's packages: package-b"
 	p.succeeds("NO_B=1 make test-full", "a", "SKIPPED b .*", hint, "PASSED: of 2 suites, 0 failed, 1 were skipped .*")
 	p.fails("NO_B=1 make suite NAME=b", "", hint, "NOT PASSED: .*")
-	p.fails("NO_B=1 make suite NAME=release", "a c", `b \w{8} SKIPPED`, hint, "NOT PASSED: 1 of 3 suites: b")
+	p.fails("NO_B=1 make suite NAME=release", "a c", `b \w{8} SKIPPED \d+s`, hint, "NOT PASSED: 1 of 3 suites: b")
 	p.succeeds(`NO_B=1 "$`+asCommandEnv+`" -packages ci`, "", "package-b")
 }
 
 func TestOptionsReachTheScript(t *testing.T) {
 	p := newFakeProject(t)
 	p.succeeds(`make suite NAME=b SOAK=1s SINCE=main HISTORY_MB="it's 2" QUORUMKV_SEED=7`, "b", "soak=1s flags=-history-mb=it's 2 -since=main")
+	p.succeeds("make suite NAME=small", "b", "soak=2s flags=-seeds=1")
+	p.succeeds("make suite NAME=small SOAK=1s SEEDS=2", "b", "soak=1s flags=-seeds=1 -seeds=2")
 	p.fails("make suite NAME='b c' SOAK=1s", "", "the suite c has no option SOAK")
 	p.fails("make suite NAME=release SOAK=1s", "", "the suite a has no option SOAK")
 	p.fails("make suite NAEM=b", "", "the options NAEM need a suite")
 	p.fails(`B='echo "ok  p 1s [no tests to run]"' make suite NAME=b RUN=typo`, "b", " RUN matches no test of this suite")
 	p.succeeds(`B='echo "ok  p 1s"; echo "ok  q 1s [no tests to run]"' make suite NAME=b RUN=TestP`, "b")
-	p.succeeds("NAME=a make suite", "", "b ci 0", " needs b") // some systems have NAME in their environment
+	p.succeeds("NAME=a make suite", "", "b 0", " needs b") // some systems have NAME in their environment
+}
+
+func TestReleaseGateUsesFixedSeeds(t *testing.T) {
+	newFakeProject(t).succeeds(`QUORUMKV_SEED_BASE=7 B='echo "base=$QUORUMKV_SEED_BASE"' make suite NAME=release`, "a b c", "base=")
 }
 
 func TestUncommittedChanges(t *testing.T) {
@@ -195,6 +204,7 @@ func TestBadInputKeepsTheResults(t *testing.T) {
 	p.succeeds("git reset --hard HEAD~1 && make suite NAME=release", "a b c")
 	for options, message := range map[string]string{
 		"SUITES='a typo'":             `.*unknown suite "typo".*`,
+		"SUITES='a small'":            `SUITES: small is not one of the release gate's suites: a b c`,
 		"SINCE=typo":                  `.*SINCE: "typo" is not a commit.*`,
 		"SUITES=a SINCE=typo":         `.*SINCE: "typo" is not a commit.*`,
 		"SUITES=a SINCE=" + discarded: `.*SINCE: "` + discarded + `" is not in the history of the current commit`,

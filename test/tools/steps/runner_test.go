@@ -4,7 +4,9 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
@@ -32,10 +34,19 @@ func TestEveryFailureIsReported(t *testing.T) {
 	} {
 		out, err := os.Create(filepath.Join(t.TempDir(), "out"))
 		testkit.Must(t, err)
-		passed := runAll(t.Context(), out, c.suites, nil, true)
+		passed := runAll(t.Context(), out, c.suites, true).passes(true)
 		testkit.Must(t, out.Close())
 		if text := read(t, out.Name()); passed != c.passes || !regexp.MustCompile(`(?s)Summary.*`+c.summary).MatchString(text) {
 			t.Errorf("want %s, but passed is %t, with this output:\n%s", c.summary, passed, text)
+		}
+	}
+}
+
+func TestSuiteOverItsBudgetIsReported(t *testing.T) {
+	for took, want := range map[time.Duration]string{2 * time.Minute: "", 3 * time.Minute: "over its budget of 2 minutes"} {
+		got := notes(suite{minutes: 2}, record{Outcome: suitePassed, Took: took}, checkout{}, []string{""})
+		if strings.Join(got, "; ") != want {
+			t.Errorf("after %v, the notes are %q, want %q", took, got, want)
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 )
@@ -43,22 +42,22 @@ func (r *result) note(line string) {
 }
 
 // run runs the suite as far as the machine has its prerequisites. In the background, it has the lowest priority and marks its output.
-func (s suite) run(out io.Writer, o options, background bool) result {
+func (s suite) run(out io.Writer, background bool) result {
 	if lacking := missing(s.needs); lacking != "" {
-		return result{suite: s.name, outcome: suiteSkipped, notable: []string{"did not run: " + lacking}}
+		return result{suite: s.String(), outcome: suiteSkipped, notable: []string{"did not run: " + lacking}}
 	}
-	r, prefix := result{suite: s.name, outcome: suitePassed}, ""
-	command, _ := s.command(o) // selectSuites has checked the options
+	r, prefix := result{suite: s.String(), outcome: suitePassed}, ""
+	command, _ := s.command() // expand has checked the options
 	if background {
 		prefix, command = "["+s.name+"] ", append([]string{"nice", "-n", "19"}, command...)
 	}
-	fmt.Fprintf(out, "\n%s=== %s: %s\n", prefix, s.name, s.what)
+	fmt.Fprintf(out, "\n%s=== %s: %s\n", prefix, s, s.what)
 	err := r.execute(out, prefix, exec.Command(command[0], command[1:]...))
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && !exit.Exited() {
 		r.outcome = suiteUnfinished // a signal has ended it
 	} else if err != nil {
 		r.outcome, r.notable = suiteFailed, append(r.notable, err.Error())
-	} else if slices.Contains(o, "RUN") && !r.tested {
+	} else if s.options.has("RUN") && !r.tested {
 		r.outcome, r.notable = suiteFailed, append(r.notable, "RUN matches no test of this suite")
 	} else if lacking := missing(s.wants); lacking != "" {
 		r.outcome, r.notable = suitePartial, append(r.notable, "some tests did not run: "+lacking)

@@ -4,7 +4,6 @@ import (
 	_ "embed"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -12,85 +11,107 @@ import (
 	"text/tabwriter"
 )
 
-// gates are the sets of suites that must pass. Each gate includes the gates before it.
-var gates = []string{"test", "presubmit", "ci", "release"}
-
+// A suite has either a script, or parts that it runs in order.
 type suite struct {
 	name, what string
-	gate       string // the first gate that runs the suite
-	minutes    int
+	minutes    int // for a suite of the release gate, its budget
+	// parts name other suites. Options can follow a name, as in "sim SEEDS=1..10".
+	parts []string
+
+	script  string
+	options options // set by expand
 	// needs and wants name prerequisites. Without one of needs, the suite is skipped. Without one of wants, some of its tests skip
 	// themselves, and its result is partial. Neither passes the release gate.
 	needs, wants string
 	// background says that no result depends on the real clock, so the suite can use the CPU time that the others leave idle.
 	background bool
-	script     string
 }
 
-// selectSuites returns the named suites and the suites of the named gates. Each must accept the options.
-func selectSuites(names string, o options) (selected []suite, err error) {
-	for name := range strings.FieldsSeq(names) {
-		inGate := gates[:slices.Index(gates, name)+1]
-		found := slices.DeleteFunc(slices.Clone(table), func(s suite) bool { return s.name != name && !slices.Contains(inGate, s.gate) })
-		if len(found) == 0 {
-			return nil, fmt.Errorf("unknown suite %q\nRun make suite for the list", name)
-		}
-		selected = append(selected, found...)
+func (s suite) String() string { return strings.TrimSpace(s.name + " " + s.options.String()) }
+
+func find(name string) (suite, error) {
+	i := slices.IndexFunc(table, func(s suite) bool { return s.name == name })
+	if i < 0 {
+		return suite{}, fmt.Errorf("unknown suite %q\nRun make suite for the list", name)
 	}
-	for _, s := range selected {
-		if _, err := s.command(o); err != nil {
+	return table[i], nil
+}
+
+// expand returns the suites with scripts that some parts consist of. Each must accept the given options, which override the options of a part.
+func expand(parts []string, given options) (expanded []suite, err error) {
+	for _, part := range parts {
+		words := strings.Fields(part)
+		s, err := find(words[0])
+		if err != nil {
 			return nil, err
 		}
+		s.options = slices.Concat(words[1:], given)
+		found := []suite{s}
+		if s.parts == nil {
+			_, err = s.command()
+		} else {
+			found, err = expand(s.parts, s.options)
+		}
+		if err != nil {
+			return nil, err
+		}
+		expanded = append(expanded, found...)
 	}
-	return selected, nil
+	return expanded, nil
 }
 
 func list(out io.Writer) error {
 	rows := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(rows, "SUITE\tGATE\tMINUTES\tTESTS")
+	fmt.Fprintln(rows, "SUITE\tMINUTES\tTESTS")
 	for _, s := range table {
-		fmt.Fprintf(rows, "%s\t%s\t%d\t%s\n", s.name, s.gate, s.minutes, s.what)
+		fmt.Fprintf(rows, "%s\t%d\t%s\n", s.name, s.minutes, s.what)
+		if s.parts != nil {
+			var names []string
+			for _, part := range s.parts {
+				names = append(names, strings.Fields(part)[0])
+			}
+			fmt.Fprintf(rows, "\t\t  runs %s\n", strings.Join(slices.Compact(names), ", "))
+		}
 		if s.needs+s.wants != "" {
-			fmt.Fprintf(rows, "\t\t\t  needs %s\n", strings.Join(strings.Fields(s.needs+" "+s.wants), ", "))
+			fmt.Fprintf(rows, "\t\t  needs %s\n", strings.Join(strings.Fields(s.needs+" "+s.wants), ", "))
 		}
 	}
-	fmt.Fprintf(rows, `
-make suite NAME=SUITE runs a suite, or one of the gates %s. Each gate includes the gates before it.
-make suite NAME=results prints the results of the release gate.
-The minutes are rounded up, and some suites of a gate overlap. test/tools/steps/prerequisites.go defines what the suites need.
-`, strings.Join(gates, ", "))
+	fmt.Fprint(rows, `
+make suite NAME=SUITE runs a suite, and make suite NAME=results prints the results of the release gate.
+As a part of another suite, a suite often runs at a smaller size; see test/tools/steps/groups.go.
+test/tools/steps/prerequisites.go defines what the suites need.
+`)
 	return rows.Flush()
 }
 
 //go:embed prelude.sh
 var prelude string
 
-// options are the names of the environment variables that make received on its command line, such as SEEDS.
+// options are settings such as SEEDS=1. Of two with the same name, the later one applies.
 type options []string
 
-func (o options) String() string {
-	var settings []string
-	for _, name := range o {
-		settings = append(settings, name+"="+os.Getenv(name))
-	}
-	return strings.Join(settings, " ")
+func (o options) String() string { return strings.Join(o, " ") }
+
+func (o options) has(name string) bool {
+	return slices.ContainsFunc(o, func(option string) bool { return strings.HasPrefix(option, name+"=") })
 }
 
-// command returns the command that runs the suite with some options. The comment of [table] says how they reach the script.
-func (s suite) command(o options) ([]string, error) {
-	command := []string{"bash", "-c", prelude + s.script, s.name}
-	for _, name := range o {
-		value := os.Getenv(name)
+// command returns the command that runs the suite's script. The comment of [scripts] says how the options reach it.
+func (s suite) command() ([]string, error) {
+	variables, flags := []string{"env"}, []string{}
+	for _, option := range s.options {
+		name, value, _ := strings.Cut(option, "=")
 		if path, err := filepath.Abs(value); err == nil && (name == "LOGS" || name == "REPORTS") { // a test runs in the directory of its package
 			value = path
 		}
 		switch {
 		case regexp.MustCompile(`\$\{?` + regexp.QuoteMeta(name) + `\b`).MatchString(s.script):
+			variables = append(variables, option)
 		case strings.Contains(s.script, `"$@"`):
-			command = append(command, "-"+strings.ToLower(strings.ReplaceAll(name, "_", "-"))+"="+value)
+			flags = append(flags, "-"+strings.ToLower(strings.ReplaceAll(name, "_", "-"))+"="+value)
 		default:
 			return nil, fmt.Errorf("the suite %s has no option %s", s.name, name)
 		}
 	}
-	return command, nil
+	return slices.Concat(variables, []string{"bash", "-c", prelude + s.script, s.name}, flags), nil
 }

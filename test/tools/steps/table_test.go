@@ -13,20 +13,50 @@ import (
 )
 
 func TestTableIsWellFormed(t *testing.T) {
-	taken := append([]string{"results"}, gates...)
+	taken := []string{"results"}
 	for _, s := range table {
-		if slices.Contains(taken, s.name) || !slices.Contains(gates, s.gate) || s.what == "" || s.minutes == 0 || s.script == "" {
-			t.Errorf("the suite %q needs a unique name, a gate, a description, a duration and a script", s.name)
+		if slices.Contains(taken, s.name) || s.what == "" || s.minutes == 0 || (s.script == "") == (s.parts == nil) {
+			t.Errorf("the suite %q needs a unique name, a description, a duration, and either a script or parts", s.name)
 		}
 		taken = append(taken, s.name)
-		if s.gate == "test" && s.needs+s.wants != "" {
+	}
+	for _, s := range expanded(t, "test") {
+		if s.needs+s.wants != "" {
 			t.Errorf("the suite %s has prerequisites, but make test needs only Go", s.name)
 		}
 	}
 }
 
-// TestEveryTestIsInAGate fails if a new package, or a pattern in -run or -skip, leaves a test without a suite that runs it at full size.
-func TestEveryTestIsInAGate(t *testing.T) {
+func TestBudgetsFitTheReleaseGate(t *testing.T) {
+	gate, err := find("release")
+	testkit.Must(t, err)
+	total := 0
+	for _, name := range gate.parts {
+		s, err := find(name)
+		testkit.Must(t, err)
+		total += s.minutes
+	}
+	if total > gate.minutes {
+		t.Errorf("the budgets add up to %d minutes, but the gate has %d", total, gate.minutes)
+	}
+}
+
+func expanded(t *testing.T, names ...string) []suite {
+	t.Helper()
+	suites, err := expand(names, nil)
+	testkit.Must(t, err)
+	return suites
+}
+
+// TestEveryTestIsInASuite fails if a new package, or a pattern in -run or -skip, leaves a test without a suite that runs it at full size,
+// or if neither the release gate, make bench nor make soak runs that suite.
+func TestEveryTestIsInASuite(t *testing.T) {
+	reached := expanded(t, "release", "measurements", "soak", "soak-long")
+	for _, s := range scripts {
+		if !slices.ContainsFunc(reached, func(r suite) bool { return r.name == s.name }) {
+			t.Errorf("nothing runs the suite %s; add it to a suite in groups.go", s.name)
+		}
+	}
 	commands, tests := goTests(t), testFuncs(t)
 	if len(tests) < 1000 || !slices.ContainsFunc(tests, func(test testFunc) bool { return test.hasTimeLimit }) {
 		t.Fatalf("found only %d tests, or none with a time limit", len(tests))
@@ -61,7 +91,7 @@ func (g goTest) runs(test testFunc) bool {
 
 // goTests returns the commands that run whole tests at full size.
 func goTests(t *testing.T) (commands []goTest) {
-	for _, s := range table {
+	for _, s := range scripts {
 		script := s.script
 		if strings.HasSuffix(script, ".sh") && !strings.Contains(script, " ") {
 			script = read(t, root+script)
