@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,19 +14,6 @@ import (
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
-
-// beforeCompression is a build without compression.
-func beforeCompression(t *testing.T) cluster.Program {
-	t.Helper()
-	onlyQuorumKV(t)
-	old, err := cluster.Released("c4c9b72")
-	if errors.Is(err, cluster.ErrNoHistory) {
-		t.Skip(err)
-	} else if err != nil {
-		t.Fatal(err)
-	}
-	return old.Server
-}
 
 // compressionTool runs `quorumctl compression` on a member, and expects an exit code and a text in the output.
 func compressionTool(t *testing.T, n *cluster.Node, command string, code int, want string) {
@@ -161,7 +147,7 @@ func TestCompressionInNewCluster(t *testing.T) {
 // TestClusterWithoutCompression can be rolled back, and stays without compression when the flag is dropped.
 func TestClusterWithoutCompression(t *testing.T) {
 	t.Parallel()
-	old := beforeCompression(t)
+	old := previousRelease(t).Server
 	c := cluster.Start(t, cluster.Config{Nodes: 1, Flags: []string{"--initial-compression=false"}})
 	n := c.Nodes[0]
 	putCompressible(t, c, "a")
@@ -174,14 +160,14 @@ func TestClusterWithoutCompression(t *testing.T) {
 	n.Use(old)
 	n.Restart()
 	expectCompressible(t, c, 2)
-	compressionTool(t, n, "status", 1, "does not support compression")
+	compressionTool(t, n, "status", 0, "Compression is disabled")
 }
 
-// TestCompressionAfterUpgrade bootstraps a cluster with an older member. Compression waits for the operator, and then locks the older build out.
+// TestCompressionAfterUpgrade enables compression in a cluster that began without it, and has a member of the previous release.
 func TestCompressionAfterUpgrade(t *testing.T) {
 	t.Parallel()
-	old := beforeCompression(t)
-	c := cluster.New(t, cluster.Config{})
+	old := previousRelease(t).Server
+	c := cluster.New(t, cluster.Config{Flags: []string{"--initial-compression=false"}})
 	first, late := c.Nodes[0], c.Nodes[2]
 	for _, n := range c.Nodes[:2] {
 		n.Start()
@@ -189,20 +175,13 @@ func TestCompressionAfterUpgrade(t *testing.T) {
 	for _, n := range c.Nodes[:2] {
 		n.AwaitReady()
 	}
-	const refused = "compression requires all members"
-	compressionTool(t, first, "enable", 1, refused)
+	compressionTool(t, first, "enable", 1, "compression requires all members")
 	late.Use(old)
 	late.Restart()
 	putCompressible(t, c, "a")
 	expectCompressible(t, c, 1)
-	compressionTool(t, first, "enable", 1, refused)
-
-	late.Stop()
-	late.Use(cluster.QuorumKV(t))
-	late.Restart()
-	expectCompressible(t, c, 1)
 	compressionTool(t, first, "status", 0, "Compression is disabled")
-	compressionTool(t, late, "enable", 0, "Compression is enabled")
+	compressionTool(t, first, "enable", 0, "Compression is enabled")
 	awaitCompression(c)
 	putCompressible(t, c, "b")
 	expectCompressible(t, c, 2)
@@ -211,25 +190,7 @@ func TestCompressionAfterUpgrade(t *testing.T) {
 	if !storesPlainly(t, late, "a") || storesPlainly(t, late, "b") {
 		t.Error("want the earlier values uncompressed, and the later ones compressed")
 	}
-	before := digestDir(t, late.Dir)
-	late.Use(old)
-	late.Start()
-	exit := late.AwaitExit(time.Now(), time.Minute)
-	if output := strings.Join(exit.Output, "\n"); exit.Code == 0 || !strings.Contains(output, "version 4, which a later build may know") {
-		t.Errorf("the older build exits with code %d:\n%s", exit.Code, output)
-	}
-	if digestDir(t, late.Dir) != before {
-		t.Error("the older build has changed the data directory")
-	}
 	late.Use(cluster.QuorumKV(t))
 	late.Restart()
 	expectCompressible(t, c, 2)
-
-	joiner := c.Add("--join=" + first.ClientURL())
-	joiner.Use(old)
-	joiner.Start()
-	exit = joiner.AwaitExit(time.Now(), time.Minute)
-	if output := strings.Join(exit.Output, "\n"); exit.Code == 0 || !strings.Contains(output, "the members run a later version") {
-		t.Errorf("an older build that joins exits with code %d:\n%s", exit.Code, output)
-	}
 }

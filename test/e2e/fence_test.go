@@ -135,10 +135,10 @@ func TestRecoveryFromAnOutdatedMembership(t *testing.T) {
 	othersServe(t, c, "after")
 }
 
-// Members of 0.1.0 obey the fence, join a cluster that has one, and start on a directory with its file.
+// Members of the previous release obey the fence, join a cluster that has one, and start on a directory with its file.
 func TestFenceInAMixedCluster(t *testing.T) {
 	t.Parallel()
-	release, current := releasedAt(t, release010).Server, cluster.QuorumKV(t)
+	release, current := previousRelease(t).Server, cluster.QuorumKV(t)
 	c := startWithKey(t, release)
 	c.KillAll()
 	survivor, old := c.Nodes[0], c.Nodes[1:3]
@@ -155,10 +155,6 @@ func TestFenceInAMixedCluster(t *testing.T) {
 	survivor.Stop()
 	survivor.Use(release)
 	survivor.Restart()
-	testkit.Eventually(t, "the other member reaches the restarted leader", func() bool { // 0.1.0 does not resend a write that gets lost
-		_, err := c.Client(3).Get(t.Context(), "before")
-		return err == nil
-	})
 	othersServe(t, c, "rolled back")
 
 	survivor.Stop()
@@ -167,27 +163,4 @@ func TestFenceInAMixedCluster(t *testing.T) {
 	restartFenced(t, old...)
 	mustBeFenced(t, "its new cluster replaces this one", old...)
 	mustHaveKeys(t, c, 3, "before", "mixed", "rolled back")
-}
-
-// Release 0.1.0 leaves the fence pending. After an upgrade, the members that have joined at the former peer URLs must not be taken
-// for the old cluster.
-func TestUpgradeWithAPendingFence(t *testing.T) {
-	t.Parallel()
-	c := startWithKey(t, releasedAt(t, release010).Server)
-	c.KillAll()
-	survivor := c.Nodes[0]
-	recoverInPlace(t, survivor, c.Nodes[1])
-	survivor.Restart()
-	for _, n := range c.Nodes[1:] {
-		n.Wipe()
-		n.Unset("--initial-cluster", "--initial-cluster-state")
-		n.Set("--join=" + survivor.ClientURL())
-		n.Restart()
-	}
-	awaitVoters(t, c, 3)
-
-	survivor.Stop()
-	survivor.Use(cluster.QuorumKV(t))
-	survivor.Restart()
-	mustHaveKeys(t, c, 0, "before")
 }

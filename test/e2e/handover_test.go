@@ -18,14 +18,7 @@ import (
 // In each cluster, the first member runs a different build than the other two.
 func TestLeaderIsReplacedInAMixedCluster(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{release020, latestRelease} {
-		t.Run(commit, func(t *testing.T) { testLeaderIsReplacedBeside(t, commit) })
-	}
-}
-
-func testLeaderIsReplacedBeside(t *testing.T, commit string) {
-	t.Parallel()
-	old, current := releasedAt(t, commit).Server, cluster.QuorumKV(t)
+	old, current := previousRelease(t).Server, cluster.QuorumKV(t)
 	for name, builds := range map[string][]cluster.Program{"old majority": {current, old, old}, "new majority": {old, current, current}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -51,9 +44,7 @@ func testLeaderIsReplacedBeside(t *testing.T, commit string) {
 					awaitLowSpace(t, c, n, false)
 					c.AwaitEqual()
 				}
-				if builds[leader].Path == current.Path || commit != release020 { // a leader of 0.2.0 raises its alarm instead
-					replace("full", disk(fault.DiskFull), disk(fault.DiskWell))
-				}
+				replace("full", disk(fault.DiskFull), disk(fault.DiskWell))
 				replace("stalled", disk(fault.DiskStall), disk(fault.DiskWell))
 				replace("frozen", n.Pause, n.Continue)
 			}

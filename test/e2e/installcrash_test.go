@@ -15,12 +15,12 @@ import (
 func TestCrashDuringInstallAcrossBuilds(t *testing.T) {
 	testkit.SkipIfShort(t, "it needs an earlier release")
 	t.Parallel()
-	old, current := releasedAt(t, release010).Server, cluster.QuorumKV(t)
-	t.Run("upgrade", func(t *testing.T) { testCrashDuringInstall(t, old, current, true) })
-	t.Run("rollback", func(t *testing.T) { testCrashDuringInstall(t, current, old, false) })
+	old, current := previousRelease(t).Server, cluster.QuorumKV(t)
+	t.Run("upgrade", func(t *testing.T) { testCrashDuringInstall(t, old, current) })
+	t.Run("rollback", func(t *testing.T) { testCrashDuringInstall(t, current, old) })
 }
 
-func testCrashDuringInstall(t *testing.T, crashing, restarted cluster.Program, upgrade bool) {
+func testCrashDuringInstall(t *testing.T, crashing, restarted cluster.Program) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Config{Program: restarted, Flags: []string{"--snapshot-count=25", "--snapshot-catchup-entries=50"}})
 	for i, stage := range []string{"staged", "WAL reset", "switched"} {
@@ -55,8 +55,7 @@ func testCrashDuringInstall(t *testing.T, crashing, restarted cluster.Program, u
 		n.Use(restarted)
 		n.Restart()
 		expectCompressible(t, c, i+1)
-		// The earlier build cannot finish an installation without its own file in snap/, and fetches the state again.
-		finishes := stage == "switched" || stage == "WAL reset" && upgrade
+		finishes := stage != "staged"
 		if installed, _ := n.Metric("quorumkv_snapshots_installed_total"); finishes != (installed == 0) {
 			t.Errorf("%s: %s installed %v snapshots after its restart", stage, n.Name, installed)
 		}

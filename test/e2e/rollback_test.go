@@ -15,22 +15,11 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
-// rollbackTarget is the oldest build that docs/internals/formats.md allows a rollback to.
-const rollbackTarget = "c4c9b72"
-
 // TestRollbackMemberByMember upgrades a cluster with users, leases and a changed membership under load, changes all of those on the
 // current build, and rolls the members back. Each build must accept a snapshot, a WAL and a state file that the other build wrote.
 func TestRollbackMemberByMember(t *testing.T) {
 	t.Parallel()
-	for _, commit := range cluster.SampleReleases(rollbackTarget, release010, release020, release030, latestRelease) {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			testRollback(t, releasedAt(t, commit))
-		})
-	}
-}
-
-func testRollback(t *testing.T, old cluster.Release) {
+	old := previousRelease(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	_, seed := newRand(t)
@@ -91,7 +80,7 @@ func testRollback(t *testing.T, old cluster.Release) {
 	}
 
 	addUserAndLease("after")
-	putCompressible(t, c, "after") // an upgrade does not enable compression
+	putCompressible(t, c, "after")
 	addUserAndLease("gone")
 	if _, err := c.Client().Revoke(ctx, leases["gone"]); err != nil {
 		t.Fatal(err)

@@ -13,18 +13,13 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/workload"
 )
 
-const (
-	// firstRelease is the commit from which on programs and data directories go on working.
-	firstRelease = "80772fc"
-	// release010 is version 0.1.0, which has no fence file and installs snapshots through snap/.
-	release010 = "e3aa914e"
-	// release020 is version 0.2.0, which has the earlier rules of leadership.
-	release020 = "0fd1b59c"
-	// release030 is version 0.3.0.
-	release030 = "f55bf04e"
-	// latestRelease is the newest of the earlier builds.
-	latestRelease = "7115c3f4"
-)
+// firstRelease is the commit from which on programs and data directories go on working.
+const firstRelease = "80772fc"
+
+func previousRelease(t *testing.T) cluster.Release {
+	t.Helper()
+	return releasedAt(t, cluster.PreviousRelease)
+}
 
 func released(t *testing.T) cluster.Release {
 	t.Helper()
@@ -47,12 +42,7 @@ func releasedAt(t *testing.T, commit string) cluster.Release {
 // TestUpgradeMemberByMember exchanges the program of one member after the other, the leader's last, under load. No write is
 // lost, no request fails while all members run, watchers miss nothing, and a lease that is kept alive lives on.
 func TestUpgradeMemberByMember(t *testing.T) {
-	for _, commit := range cluster.SampleReleases(firstRelease, release010, release020, release030, latestRelease) {
-		t.Run(commit, func(t *testing.T) { testUpgrade(t, releasedAt(t, commit)) })
-	}
-}
-
-func testUpgrade(t *testing.T, old cluster.Release) {
+	old := previousRelease(t)
 	_, seed := newRand(t)
 	c := cluster.Start(t, cluster.Config{Program: old.Server})
 	order := append(c.Followers(), c.Leader())

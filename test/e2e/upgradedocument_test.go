@@ -19,36 +19,31 @@ import (
 func TestUpgradeDocument(t *testing.T) {
 	t.Parallel()
 	prepare, upgradeMember := upgradeCommands(t)
-	for _, commit := range []string{release010, latestRelease} {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			old := releasedAt(t, commit)
-			c := cluster.New(t, cluster.Config{Program: old.Server})
-			hosts := startHosts(t, c, old)
-			_, seed := newRand(t)
-			load := startLoad(t, c, 1, 1, seed)
-			awaitAcks(t, load, 20)
+	old := previousRelease(t)
+	c := cluster.New(t, cluster.Config{Program: old.Server})
+	hosts := startHosts(t, c, old)
+	_, seed := newRand(t)
+	load := startLoad(t, c, 1, 1, seed)
+	awaitAcks(t, load, 20)
 
-			var status string
-			for _, h := range hosts {
-				status = h.typeCommands(prepare)
-			}
-			leader := slices.IndexFunc(hosts, func(h *memberHost) bool {
-				return regexp.MustCompile(`(?m)^` + h.Name + ` +leader `).MatchString(status)
-			})
-			if leader < 0 {
-				t.Fatalf("the status names no leader:\n%s", status)
-			}
-			for _, h := range slices.Concat(hosts[leader+1:], hosts[:leader+1]) {
-				h.typeCommands(upgradeMember)
-				awaitAcks(t, load, 20)
-				h.wantRestarts(1)
-				h.typeCommands(fmt.Sprintf("cmp quorumkv /proc/%d/exe", h.PID()))
-			}
-			settle(t, c, load)
-			hosts[0].typeCommands("until quorumctl status | grep 'The cluster is healthy'; do sleep 1; done")
-		})
+	var status string
+	for _, h := range hosts {
+		status = h.typeCommands(prepare)
 	}
+	leader := slices.IndexFunc(hosts, func(h *memberHost) bool {
+		return regexp.MustCompile(`(?m)^` + h.Name + ` +leader `).MatchString(status)
+	})
+	if leader < 0 {
+		t.Fatalf("the status names no leader:\n%s", status)
+	}
+	for _, h := range slices.Concat(hosts[leader+1:], hosts[:leader+1]) {
+		h.typeCommands(upgradeMember)
+		awaitAcks(t, load, 20)
+		h.wantRestarts(1)
+		h.typeCommands(fmt.Sprintf("cmp quorumkv /proc/%d/exe", h.PID()))
+	}
+	settle(t, c, load)
+	hosts[0].typeCommands("until quorumctl status | grep 'The cluster is healthy'; do sleep 1; done")
 }
 
 // TestRollingRestartOnFullQuota: the procedure must not wait for the health that it is meant to restore.

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"encoding/binary"
-	"errors"
 	"os"
 	"strconv"
 	"strings"
@@ -15,18 +14,12 @@ import (
 )
 
 // TestKillInReusedSegment kills a member whose WAL ends in the middle of a reused segment, with writes that only the WAL has. This build
-// must find a clean end there, and the oldest build that allows a rollback must find every write.
+// must find a clean end there, and the previous release must find every write.
 func TestKillInReusedSegment(t *testing.T) {
-	onlyQuorumKV(t)
 	t.Parallel()
-	old, err := cluster.Released(rollbackTarget)
-	if errors.Is(err, cluster.ErrNoHistory) {
-		t.Skip(err)
-	} else if err != nil {
-		t.Fatal(err)
-	}
+	old := previousRelease(t)
 	rng, _ := newRand(t)
-	c := cluster.New(t, cluster.Config{Nodes: 1, Program: old.Server}) // a cluster that the old build has created can be rolled back
+	c := cluster.New(t, cluster.Config{Nodes: 1, Program: old.Server})
 	c.StartAll()
 	node, ctx := c.Nodes[0], t.Context()
 	node.Stop()

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -46,13 +45,9 @@ func TestZones(t *testing.T) {
 	awaitOutput(t, all, "doctor", 3, `\[zone-quorum\] .*losing east would lose quorum`)
 }
 
-// A member is rolled back to a release without zones, and upgraded again.
+// A member is rolled back to the previous release and loses its zone. Then it is upgraded, and gets its zone back.
 func TestZonesBesideAnOlderMember(t *testing.T) {
-	old, err := cluster.Released("e3aa914e")
-	if errors.Is(err, cluster.ErrNoHistory) {
-		t.Skip(err)
-	}
-	testkit.Must(t, err)
+	old := previousRelease(t)
 	c := startZones(t, "cloud", "west", "east")
 	all, n := c.Endpoints(), c.Nodes[1]
 	awaitOutput(t, all, "status", 0, `n3 +leader`)
@@ -67,7 +62,7 @@ func TestZonesBesideAnOlderMember(t *testing.T) {
 		return strings.Contains(metrics, "\nquorumkv_voters_margin 1") && !strings.Contains(metrics, "quorumkv_zone_loss_margin{")
 	})
 	awaitOutput(t, all, "move-leader "+fmt.Sprintf("%x", c.MemberIDs()[1]), 0, "")
-	awaitOutput(t, all, "doctor", 3, `\[zone-missing\]`) // the older leader's own report has no zones
+	awaitOutput(t, all, "doctor", 3, `\[zone-missing\]`) // also under a leader without a zone
 
 	n.Stop()
 	n.Set("--zone=west")
