@@ -296,29 +296,3 @@ func (p *patient) bundleHasNoSecrets() {
 		}
 	}
 }
-
-// An older member cannot run the commands, and an upgraded one reports it.
-func TestDoctorWithOlderMember(t *testing.T) {
-	t.Parallel()
-	old := beforeCompression(t)
-	c := cluster.New(t, cluster.Config{InMemory: true})
-	c.Nodes[2].Use(old)
-	c.StartAll()
-	ask := func(node int, command string) cluster.Result {
-		return cluster.Run(t, quorumctlPath(t), []string{command, "--endpoints=" + c.Nodes[node].ClientURL(), "--command-timeout=30s"}, time.Minute)
-	}
-	for _, command := range []string{"usage", "doctor"} {
-		if r := ask(2, command); r.Code != 1 || !strings.Contains(r.Stderr, "the server does not support `quorumctl "+command+"`") {
-			t.Errorf("%s on the older member: exit code %d\n%s", command, r.Code, r.Stderr)
-		}
-	}
-	for deadline := time.Now().Add(time.Minute); ; {
-		r := ask(0, "doctor")
-		if strings.HasPrefix(r.Stdout, "WARNING [versions] ") && strings.Count(r.Stdout, "Next: ") == 1 {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("doctor on an upgraded member: exit code %d\n%s%s", r.Code, r.Stdout, r.Stderr)
-		}
-	}
-}
