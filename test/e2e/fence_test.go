@@ -150,7 +150,7 @@ func TestFenceInAMixedCluster(t *testing.T) {
 	for _, n := range old {
 		n.Start()
 	}
-	mustBeFenced(t, "its new cluster replaces this one", old...)
+	mustBeFenced(t, "cluster has replaced this one", old...)
 
 	survivor.Stop()
 	survivor.Use(release)
@@ -161,6 +161,6 @@ func TestFenceInAMixedCluster(t *testing.T) {
 	survivor.Use(current)
 	survivor.Restart()
 	restartFenced(t, old...)
-	mustBeFenced(t, "its new cluster replaces this one", old...)
+	mustBeFenced(t, "cluster has replaced this one", old...)
 	mustHaveKeys(t, c, 3, "before", "mixed", "rolled back")
 }
