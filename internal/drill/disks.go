@@ -18,7 +18,7 @@ var diskStall = Scenario{
 		"The next round does the same to a follower.",
 	Proves: "A leader with a stalled disk is replaced by another member. A follower with a stalled disk does not slow down the other " +
 		"members.",
-	NotProved: "That the cluster survives a disk that returns corrupt data. See docs/reliability.md.",
+	NotProved: "That the cluster survives a disk that returns corrupt data. See docs/guarantees.md#tested-faults.",
 	Marks: []string{"a new leader is elected within 2.5 s",
 		"while a follower's disk is stalled, the throughput of the other members drops by at most 10 %"},
 	Rounds: 2, Hold: 30 * time.Second, maxGap: electionGap,

@@ -6,7 +6,7 @@
 // docs and every URL of a Markdown file of this repository. Links to other sites are ignored, so it never uses the network.
 //
 // Installed programs and deployment files keep their links after the repository has changed. The command therefore requires every such
-// link to be listed in released.txt, and checks all links in that list.
+// link to be listed in released.txt, and checks all links in that list, which covers this tree and the previous release.
 package main
 
 import (
