@@ -8,10 +8,6 @@ import (
 
 // Hearing is the leader's report on peer liveness. It is immutable.
 type Hearing struct {
-	// Margin is the number of voters that keep up, beyond a quorum.
-	//
-	// Deprecated: This is not the failure tolerance, which also depends on the followers' links and disks. Use the cluster status.
-	Margin int
 	// Silent lists the unreachable members, ordered by ID. A member that is repairing its WAL is not listed.
 	Silent []Silence
 	// Lagging has the members that do not keep up, including the silent ones, and for how long, in whole seconds.
@@ -35,8 +31,8 @@ func (l *liveness) tick() {
 		return
 	}
 	l.Lead(l.term, l.core.LastIndex(), l.core.Status().Commit)
-	voters, led := l.core.Voters(), l.Led(l.term)
-	next := &Hearing{Margin: voters.Count(l.KeepsUp) - voters.Quorum(), Lagging: map[uint64]time.Duration{}}
+	led := l.Led(l.term)
+	next := &Hearing{Lagging: map[uint64]time.Duration{}}
 	// A member that repairs its WAL polls its peers in turn, so allow one retry interval for each of them.
 	threshold := l.cfg.electionTimeout() + time.Duration(len(l.Members()))*max(snapshotRetry, l.cfg.Tick)
 	for _, m := range l.Members() {
@@ -51,7 +47,7 @@ func (l *liveness) tick() {
 			next.Silent = append(next.Silent, Silence{Member: m.ID, For: length.Truncate(time.Second), Longer: length >= led})
 		}
 	}
-	if h := l.hearing; h == nil || h.Margin != next.Margin || !slices.Equal(h.Silent, next.Silent) || !maps.Equal(h.Lagging, next.Lagging) {
+	if h := l.hearing; h == nil || !slices.Equal(h.Silent, next.Silent) || !maps.Equal(h.Lagging, next.Lagging) {
 		l.hearing = next
 	}
 }

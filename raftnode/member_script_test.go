@@ -95,7 +95,9 @@ func (n *node) hearing() {
 	s := n.raft.Status()
 	text := fmt.Sprintf("%d voters", s.Voters)
 	if s.Hearing != nil {
-		text += fmt.Sprintf(", %d of them may fail", s.Hearing.Margin)
+		voters := apply.Voters(n.voters())
+		keepsUp := func(id uint64) bool { _, lags := s.Hearing.Lagging[id]; return !lags }
+		text += fmt.Sprintf(", %d of them may fail", voters.Count(keepsUp)-voters.Quorum())
 		for _, m := range s.Hearing.Silent {
 			text += fmt.Sprintf("; n%d silent for %v", m.Member, m.For)
 			if m.Longer {

@@ -81,10 +81,6 @@ type Config struct {
 	TLS func(host string) *tls.Config
 	// Revocations closes those connections when the other member is revoked; may be nil.
 	Revocations revocable.Checker
-	// Hosts has no effect.
-	//
-	// Deprecated: The server checks host names for the whole port.
-	Hosts []string
 }
 
 // UI is the page and what it shows.

@@ -105,13 +105,6 @@ func (m *Machine) CompactableBytes() int64 {
 	return m.kv.CompactableBytes() + postponed
 }
 
-// CompactionLeft is about how many slices of physical compaction are left, the last of which may be a small one.
-//
-// Deprecated: use Compactable and CompactableBytes.
-func (m *Machine) CompactionLeft() int {
-	return max((m.Compactable()+compactKeys-1)/compactKeys, int(m.CompactableBytes()/compactBytes))
-}
-
 func (h *history) compaction(revision int64) {
 	h.buf = append(h.buf[:0], tagCompaction)
 	h.u64(uint64(revision))

@@ -22,7 +22,7 @@ func SizeBoundsEffect(request []byte) bool {
 	case f.Tag == tagRequestDelete:
 		return !deletesRange(f.Bytes)
 	case f.Tag == tagRequestTxn:
-		return !hasOp(f.Bytes, isUnboundedOp)
+		return !hasUnboundedOp(f.Bytes)
 	default:
 		return f.Tag == tagRequestLeaseGrant
 	}
@@ -40,19 +40,6 @@ func isUnboundedOp(op protofield.Field) bool {
 	return true
 }
 
-// KeepsValues reports whether an encoded request may have a put with ignore_value.
-//
-// Deprecated: Use [SizeBoundsEffect], which covers all requests.
-func KeepsValues(request []byte) bool {
-	switch f, _, ok := protofield.Next(request); {
-	case ok && f.Tag == tagRequestPut:
-		return putKeepsValue(f.Bytes)
-	case ok && f.Tag == tagRequestTxn:
-		return hasOp(f.Bytes, func(op protofield.Field) bool { return op.Tag == tagOpPut && putKeepsValue(op.Bytes) })
-	}
-	return false
-}
-
 func putKeepsValue(put []byte) bool {
 	return hasField(put, func(f protofield.Field) bool { return f.Tag == tagPutIgnoreValue })
 }
@@ -61,15 +48,15 @@ func deletesRange(deletion []byte) bool {
 	return hasField(deletion, func(f protofield.Field) bool { return f.Tag == tagDeleteEnd })
 }
 
-// hasOp reports whether an operation in either branch of a transaction, or of a nested one, matches.
-func hasOp(txn []byte, matches func(op protofield.Field) bool) bool {
+// hasUnboundedOp applies isUnboundedOp to the operations in both branches of a transaction, and of nested ones.
+func hasUnboundedOp(txn []byte) bool {
 	return hasField(txn, func(f protofield.Field) bool {
 		isOp := f.Tag == tagTxnSuccess || f.Tag == tagTxnFailure
 		return isOp && hasField(f.Bytes, func(op protofield.Field) bool {
 			if op.Tag == tagOpTxn {
-				return hasOp(op.Bytes, matches)
+				return hasUnboundedOp(op.Bytes)
 			}
-			return matches(op)
+			return isUnboundedOp(op)
 		})
 	})
 }

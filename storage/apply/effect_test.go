@@ -24,7 +24,7 @@ func TestBoundedRequestsStoreWhatTheyCarry(t *testing.T) {
 		r.commit(request)
 		if encoded := mustMarshal(request); stored()-before > len(encoded) {
 			exceeding++
-			if SizeBoundsEffect(encoded) || !KeepsValues(encoded) {
+			if SizeBoundsEffect(encoded) {
 				t.Fatalf("a request of %d bytes stores %d bytes: %v", len(encoded), stored()-before, request)
 			}
 		}

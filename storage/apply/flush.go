@@ -39,10 +39,6 @@ type Backlog struct {
 	Entries    uint64
 	// RemovedBytes is the size of the compacted rows that the flush deletes. Bytes counts only their keys.
 	RemovedBytes int
-	// RewrittenBytes is always 0.
-	//
-	// Deprecated: Only the commit knows what it writes. Use [Flush.Removal].
-	RewrittenBytes int
 	// Postponed is the number of compacted rows that the last commit has left to the next one. The other fields do not count them.
 	Postponed int
 	// RemovalOverdue says that writes must slow down, or the commits would not keep up with the compactions.

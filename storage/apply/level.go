@@ -10,11 +10,6 @@ import (
 // before levels can deal: members do not change, and the state file is as those builds write it.
 const MaxLevel = levelCompression
 
-// Level is the highest level without compression.
-//
-// Deprecated: Use [MaxLevel], which grows with each release that adds a level.
-const Level = 2
-
 // levelMembers is the level from which on members may change.
 const levelMembers = 1
 

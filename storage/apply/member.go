@@ -66,11 +66,6 @@ func UpdateRequest(member uint64, peerURLs []string) []byte {
 	return appendStrings(binary.LittleEndian.AppendUint64([]byte{ownRequest, kindUpdate}, member), peerURLs)
 }
 
-// IsUpdate reports whether a request was made by [UpdateRequest].
-//
-// Deprecated: QuorumKV does not use it. [IsAboutMembers] recognizes these requests, among others.
-func IsUpdate(request []byte) bool { return IsAboutMembers(request) && request[1] == kindUpdate }
-
 func (m *Machine) update(fields []byte) (Response, error) {
 	m.kind = KindMember
 	r := fieldReader{rest: fields}

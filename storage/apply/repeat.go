@@ -10,13 +10,6 @@ import (
 	"github.com/quorumkv/quorumkv/storage/lease"
 )
 
-// Repeat replays the next revision.
-//
-// Deprecated: Use [Machine.RepeatRevision].
-func (m *Machine) Repeat(events []*mvccpb.Event) error {
-	return m.RepeatRevision(events, func(int64) {})
-}
-
 // RepeatRevision replays the watch events of the next revision on an adopted state. It calls replaced, which must not use the machine,
 // with the lease of each pair that is overwritten or deleted. An error means that the events do not follow from the state, and leaves the
 // machine unusable.

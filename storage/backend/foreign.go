@@ -3,7 +3,6 @@ package backend
 import (
 	"errors"
 	"io"
-	"os" //determinism:ok bbolt maps a real file and takes an *os.File
 
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
@@ -33,18 +32,6 @@ func OpenForeign(path string) (*Foreign, error) {
 			return nil, ErrBusy
 		}
 		return nil, classify(err)
-	}
-	return &Foreign{d}, nil
-}
-
-// TakeForeign is OpenForeign for a file that is already open. It takes ownership of the file even if it fails, and returns bbolt's error.
-//
-// Deprecated: Use [OpenForeign]. TakeForeign does not validate the pages, so a corrupt file can make bbolt exhaust the memory.
-func TakeForeign(file *os.File) (*Foreign, error) {
-	d := &DB{handle: &handle{file: file}}
-	if err := d.open(file.Name(), os.O_RDONLY, bbolt.Options{ReadOnly: true}); err != nil {
-		d.abandon()
-		return nil, err
 	}
 	return &Foreign{d}, nil
 }

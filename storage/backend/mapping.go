@@ -14,11 +14,6 @@ type Mapping int64
 // Outgrown reports whether the next commits to a file of that size may have to remap it.
 func (m Mapping) Outgrown(size int64) bool { return size+4*growBytes >= int64(m) }
 
-// Outgrown reports whether the next commits to a file of that size may exceed MapBytes.
-//
-// Deprecated: Use [Mapping.Outgrown]. A file's mapping can be larger than MapBytes.
-func (o Options) Outgrown(size int64) bool { return o.minMapping().Outgrown(size) }
-
 // LeastMapBytes is a mapping for a process whose address space is limited.
 const LeastMapBytes = 64 << 20
 

@@ -53,11 +53,6 @@ func (s *Store) hasCompactable() bool {
 	return s.compacting.len() > 0 || s.index.past.hasUpTo(s.compact)
 }
 
-// RewrittenBytes returns 0.
-//
-// Deprecated: The store does not know what a removal writes. Use backend.DB.PlanRemoval.
-func (s *Store) RewrittenBytes() int { return 0 }
-
 // remove notes a row for the next Seal. With a deletion its key goes, unless it was put again.
 func (s *Store) remove(w compactedRow) {
 	s.deletes = append(s.deletes, w.row)

@@ -82,9 +82,6 @@ func (a *Arrival) Finish() (content int64, err error) {
 	return t.content, nil
 }
 
-// Abort does nothing: there is no file.
-func (a *Arrival) Abort() error { return nil }
-
 // sameMeta takes no ConfState for an empty one.
 func sameMeta(a, b Meta) bool {
 	orEmpty := func(c *raftpb.ConfState) *raftpb.ConfState {

@@ -4,8 +4,7 @@
 // This package is an implementation detail of QuorumKV and is not meant for users.
 //
 // Invariants:
-//   - A file under a snapshot's name is complete, synced, and was verified against its checksum when it was received. It
-//     never changes.
+//   - A file under a snapshot's name is complete and synced. It never changes.
 //   - Whatever is unfinished ends in ".tmp", and may be removed at any start.
 //   - Content is served only with its checksum: [Reader.Content] ends in [ErrDamaged] instead of io.EOF if one bit is wrong.
 //

@@ -63,9 +63,19 @@ func wholeFile(t *testing.T, r *Reader) []byte {
 	return b
 }
 
+// storeFile writes arbitrary bytes under the name of the snapshot testMeta.
+func storeFile(t *testing.T, fs env.FS, b []byte) {
+	t.Helper()
+	must(t, fs.MkdirAll(testDir))
+	file, err := fs.Create(FileName(testDir, testMeta.Index, testMeta.Term), 0)
+	must(t, err)
+	_, err = file.WriteAt(b, 0)
+	must(t, err)
+}
+
 // transfer sends a snapshot file in chunks, some of them twice or too early.
-func transfer(fs env.FS, m Meta, file []byte, rng *rand.Rand) error {
-	rc, err := Receive(fs, testDir, m, int64(len(file)))
+func transfer(m Meta, file []byte, rng *rand.Rand) error {
+	rc, err := Expect(m, int64(len(file)))
 	if err != nil {
 		return err
 	}
@@ -76,12 +86,12 @@ func transfer(fs env.FS, m Meta, file []byte, rng *rand.Rand) error {
 			wrong := rng.Int64N(int64(len(file)))
 			err := rc.Chunk(wrong, file[wrong:wrong+1])
 			if wrong != off && !errors.Is(err, ErrWrongOffset) {
-				return errors.Join(fmt.Errorf("chunk at %d instead of %d: %w", wrong, off, err), rc.Abort())
+				return fmt.Errorf("chunk at %d instead of %d: %w", wrong, off, err)
 			}
 			continue
 		}
 		if err := rc.Chunk(off, file[off:off+n]); err != nil {
-			return errors.Join(err, rc.Abort())
+			return err
 		}
 	}
 	content, err := rc.Finish()
@@ -99,7 +109,7 @@ func TestWriteReadReceive(t *testing.T) {
 			m.ConfState = nil
 		}
 		content := noise(rng, rng.IntN(3*mostTrailer)*rng.IntN(2))
-		from, to := memfs.New(seed, ""), memfs.New(seed+1, "")
+		from := memfs.New(seed, "")
 		must(t, writeSnapshot(from, m, content, rng))
 
 		r, err := Open(from, testDir, m.Index, m.Term)
@@ -108,15 +118,12 @@ func TestWriteReadReceive(t *testing.T) {
 		if !sameMeta(r.Meta(), m) || (r.Meta().ConfState == nil) != (m.ConfState == nil) {
 			t.Fatalf("meta %v", r.Meta())
 		}
-		must(t, transfer(to, m, wholeFile(t, r), rng))
-		must(t, r.Close())
+		must(t, transfer(m, wholeFile(t, r), rng))
 
-		r, err = Open(to, testDir, m.Index, m.Term)
-		must(t, err)
 		got, err := io.ReadAll(r.Content())
 		must(t, err)
 		if !bytes.Equal(got, content) {
-			t.Fatal("content changed on the way")
+			t.Fatal("the content has changed")
 		}
 		must(t, r.Close())
 	})
@@ -151,17 +158,13 @@ func TestDamage(t *testing.T) {
 		}
 		sent := bytes.Clone(file)
 		flip(sent[bit/8:])
-		if err := transfer(img, testMeta, sent, rng); !errors.Is(err, ErrDamaged) {
+		if err := transfer(testMeta, sent, rng); !errors.Is(err, ErrDamaged) {
 			t.Fatalf("bit %d flipped on the way: %v", bit, err)
 		}
 	}
 	for n := range file {
 		img := memfs.New(1, "")
-		must(t, img.MkdirAll(testDir))
-		f, err := img.Create(name, 0)
-		must(t, err)
-		_, err = f.WriteAt(file[:n], 0)
-		must(t, err)
+		storeFile(t, img, file[:n])
 		if _, err := Open(img, testDir, testMeta.Index, testMeta.Term); !errors.Is(err, ErrDamaged) {
 			t.Fatalf("cut to %d bytes: %v", n, err)
 		}
@@ -200,12 +203,11 @@ func TestReceiveRefuses(t *testing.T) {
 		"term":      {Index: 300, Term: 8, ConfState: testMeta.ConfState},
 		"ConfState": {Index: 300, Term: 7, ConfState: &raftpb.ConfState{Voters: []uint64{1}}},
 	} {
-		if err := transfer(memfs.New(1, ""), m, file, rng); !errors.Is(err, ErrDamaged) {
+		if err := transfer(m, file, rng); !errors.Is(err, ErrDamaged) {
 			t.Errorf("another %s was announced: %v", what, err)
 		}
 	}
-	to := memfs.New(2, "")
-	rc, err := Receive(to, testDir, testMeta, int64(len(file)))
+	rc, err := Expect(testMeta, int64(len(file)))
 	must(t, err)
 	must(t, rc.Chunk(0, file[:100]))
 	if err := rc.Chunk(100, make([]byte, len(file))); err == nil {
@@ -214,33 +216,25 @@ func TestReceiveRefuses(t *testing.T) {
 	if _, err := rc.Finish(); err == nil {
 		t.Error("finished early")
 	}
-	must(t, rc.Abort())
-	if names, err := to.List(testDir); err != nil || len(names) > 0 {
-		t.Errorf("left %v, %v", names, err)
-	}
-	if _, err := Receive(to, testDir, testMeta, 10); err == nil {
+	if _, err := Expect(testMeta, 10); err == nil {
 		t.Error("a snapshot of 10 bytes")
 	}
+}
+
+func TestCreateOnFullDisk(t *testing.T) {
+	to := memfs.New(2, "")
 	to.SetCapacity(100)
-	if _, err := Receive(to, testDir, testMeta, 1000); !errors.Is(err, env.ErrNoSpace) {
-		t.Errorf("full disk: %v", err)
-	}
 	if _, err := Create(to, testDir, testMeta, 1000); !errors.Is(err, env.ErrNoSpace) {
 		t.Errorf("full disk: %v", err)
 	}
 }
 
-// TestCrash crashes before every operation of writing and receiving: a snapshot that is listed is whole, one that was
+// TestCrash crashes before every operation of writing and removing: a snapshot that is listed is whole, one that was
 // finished is there, and Sweep leaves nothing else.
 func TestCrash(t *testing.T) {
 	eachSeed(t, 8, func(t *testing.T, seed uint64) {
 		content := noise(rand.New(rand.NewPCG(seed, 2)), 3000)
 		next := Meta{Index: 400, Term: 7}
-		source := memfs.New(seed, "")
-		must(t, writeSnapshot(source, next, content, rand.New(rand.NewPCG(seed, 3))))
-		r, err := Open(source, testDir, next.Index, next.Term)
-		must(t, err)
-		file := wholeFile(t, r)
 		for k := 1; ; k++ {
 			rng := rand.New(rand.NewPCG(seed, uint64(k)))
 			fs := memfs.New(seed, "")
@@ -251,7 +245,7 @@ func TestCrash(t *testing.T) {
 					return err
 				}
 				done++
-				if err := transfer(fs, next, file, rand.New(rand.NewPCG(seed, 3))); err != nil {
+				if err := writeSnapshot(fs, next, content, rand.New(rand.NewPCG(seed, 3))); err != nil {
 					return err
 				}
 				done++
@@ -365,11 +359,7 @@ func FuzzTrailer(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		open := func(b []byte) {
 			fs := memfs.New(1, "")
-			must(t, fs.MkdirAll(testDir))
-			file, err := fs.Create(FileName(testDir, testMeta.Index, testMeta.Term), 0)
-			must(t, err)
-			_, err = file.WriteAt(b, 0)
-			must(t, err)
+			storeFile(t, fs, b)
 			r, err := Open(fs, testDir, testMeta.Index, testMeta.Term)
 			if err != nil {
 				if !errors.Is(err, ErrDamaged) {
@@ -399,7 +389,7 @@ func FuzzTrailer(f *testing.F) {
 }
 
 // FuzzReceive sends a file of arbitrary bytes in chunks of arbitrary size, as it is and with a trailer that fits the
-// content. Finish accepts exactly the snapshots that Verify accepts, under the announced name, and else leaves nothing.
+// content. Finish accepts exactly the snapshots that Verify accepts, under the announced name.
 func FuzzReceive(f *testing.F) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	fs := memfs.New(1, "")
@@ -421,8 +411,7 @@ func FuzzReceive(f *testing.F) {
 }
 
 func receiveFile(t *testing.T, file []byte, piece uint16, stray int64, honest bool) {
-	fs := memfs.New(1, "")
-	rc, err := Receive(fs, testDir, testMeta, int64(len(file)))
+	rc, err := Expect(testMeta, int64(len(file)))
 	if err != nil {
 		if len(file) >= footerSize {
 			t.Fatal(err)
@@ -443,11 +432,10 @@ func receiveFile(t *testing.T, file []byte, piece uint16, stray int64, honest bo
 		if honest || !errors.Is(err, ErrDamaged) {
 			t.Fatal(err)
 		}
-		if names, err := fs.List(testDir); err != nil || len(names) > 0 {
-			t.Fatalf("left behind: %v, %v", names, err)
-		}
 		return
 	}
+	fs := memfs.New(1, "")
+	storeFile(t, fs, file)
 	r, err := Open(fs, testDir, testMeta.Index, testMeta.Term)
 	must(t, err)
 	must(t, r.Verify())
@@ -456,7 +444,7 @@ func receiveFile(t *testing.T, file []byte, piece uint16, stray int64, honest bo
 	}
 }
 
-// sweep removes what interrupted writers and receivers left.
+// sweep removes what interrupted writers left.
 func sweep(fs env.FS, dir string) error {
 	names, err := list(fs, dir)
 	if err != nil {

@@ -25,7 +25,7 @@ type Writer struct {
 // Create starts a snapshot. sizeHint is the content's likely length: if the disk has not that much, the error matches
 // env.ErrNoSpace and nothing was written.
 func Create(fs env.FS, dir string, m Meta, sizeHint int64) (*Writer, error) {
-	u, err := create(fs, dir, "", m, sizeHint)
+	u, err := create(fs, dir, m, sizeHint)
 	if err != nil {
 		return nil, err
 	}

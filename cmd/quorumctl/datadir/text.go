@@ -1,10 +1,6 @@
 package datadir
 
-import (
-	"fmt"
-
-	"github.com/quorumkv/quorumkv/internal/cli/display"
-)
+import "fmt"
 
 // Indexes names a range of indexes; an end that is 0 is not known.
 func Indexes(first, last uint64) string {
@@ -26,8 +22,3 @@ func Compacted(revision int64) string {
 	}
 	return fmt.Sprintf("compacted at %d", revision)
 }
-
-// Counted is a number of things.
-//
-// Deprecated: It remains for compatibility.
-func Counted[N int | int64](n N, thing string) string { return display.Count(n, thing) }

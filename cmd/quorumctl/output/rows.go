@@ -83,8 +83,3 @@ func freePercent(size, inUse int64) string {
 	}
 	return strconv.FormatInt(100-inUse*100/size, 10) + "%"
 }
-
-// SizeText formats a size as etcdctl does.
-//
-// Deprecated: It remains for compatibility.
-func SizeText(bytes int64) string { return display.EtcdctlBytes(bytes) }

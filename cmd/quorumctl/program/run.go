@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"slices"
-	"time"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/cli/redact"
@@ -31,7 +30,6 @@ type Run struct {
 	Words   []string // the command line, without the name of the program
 	Flags   Flags
 	EndedBy os.Signal                                      // the signal that ended the run, if the process is to end by it as well
-	Sleep   func(time.Duration)                            // Deprecated: No command pauses.
 	Notify  func(c chan<- os.Signal, signals ...os.Signal) // signal.Notify
 }
 
@@ -45,7 +43,6 @@ func New(stdin io.Reader, stdout, stderr io.Writer, environ []string, version st
 		Console: stderr,
 		Environ: environ,
 		Version: version,
-		Sleep:   time.Sleep,
 		Notify:  signal.Notify,
 	}
 }

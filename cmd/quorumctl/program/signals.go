@@ -38,11 +38,6 @@ func (run *Run) UntilSignalOrHangup() *StopSignal {
 	return run.watchSignals(nil, syscall.SIGHUP)
 }
 
-// UntilSignalsOrHangup is UntilSignals for commands that must clean up even if their terminal or the reader of their output is gone.
-//
-// Deprecated: Use [Run.UntilAnySignal], which it calls.
-func (run *Run) UntilSignalsOrHangup() *StopSignal { return run.UntilAnySignal() }
-
 // UntilAnySignal is UntilSignals for commands that must always clean up. It handles every catchable signal that would end the process, and
 // outlives the reader of the output.
 func (run *Run) UntilAnySignal() *StopSignal {

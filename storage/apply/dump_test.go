@@ -11,8 +11,6 @@ import (
 // Dump writes the logical state as text: equal for two replicas at the same index, whatever each has flushed or
 // compacted, and different wherever their states are. The newest pairs are listed; the hash in the line before, etcd's
 // HashKV, stands for all revisions that can still be read.
-//
-// Deprecated: The format serves the tests of this package and can change. To compare replicas, use [mvcc.View.HashKV].
 func (m *Machine) Dump(w io.Writer) error {
 	view := m.kv.View()
 	hash, err := view.HashKV(view.Revision())
