@@ -18,14 +18,13 @@ type lessorHost struct{ n *Node }
 
 func (n *Node) newLessor() *leases.Lessor {
 	state := lessorState{committedLog{&n.replica}}
-	l := leases.New(lessorHost{n}, leases.Config{
+	return leases.New(lessorHost{n}, leases.Config{
 		Clock: n.env.Clock, Self: n.self, Tick: n.cfg.Tick, Election: n.cfg.electionTimeout(), Patience: n.cfg.requestTimeout(),
 		Contact:  lessorHost{n},
 		MaxCalls: n.cfg.MaxLeaseCalls, Overloaded: ErrTooManyRequests, Logger: n.logger,
-		State: state, Sizes: state, ExpiryBytes: int64(unflushedBudget.of(n.cfg.Memory)),
+		State: state, KeyBytes: state.keyBytes, ExpiryBytes: int64(unflushedBudget.of(n.cfg.Memory)),
+		Checkpoints: n.cfg.LeaseCheckpoints,
 	})
-	l.UseCheckpoints(n.cfg.LeaseCheckpoints)
-	return l
 }
 
 func (h lessorHost) Standing() leases.Standing {
@@ -63,7 +62,7 @@ func (s lessorState) Keys(id int64) int {
 	return keys.Len()
 }
 
-func (s lessorState) KeyBytes(id int64) int64 {
+func (s lessorState) keyBytes(id int64) int64 {
 	keys, _ := s.view.Leases.Held(id)
 	return keys.Bytes()
 }

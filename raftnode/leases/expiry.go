@@ -59,8 +59,8 @@ func (l *Lessor) revocationMemory(id int64) int64 {
 	if l.cfg.State != nil {
 		d.Keys = l.cfg.State.Keys(id)
 	}
-	if l.cfg.Sizes != nil {
-		d.KeyBytes = l.cfg.Sizes.KeyBytes(id)
+	if l.cfg.KeyBytes != nil {
+		d.KeyBytes = l.cfg.KeyBytes(id)
 	}
 	return d.Memory()
 }

@@ -66,8 +66,11 @@ type Config struct {
 	Logger     hclog.Logger
 	// State lets a leader confirm renewals during a slow apply. If it is nil, they wait for the apply.
 	State State
-	// Sizes reports the total length of the keys attached to a lease. It may be nil.
-	Sizes interface{ KeyBytes(id int64) int64 }
+	// KeyBytes returns the total length of the keys attached to a lease. It may be nil.
+	KeyBytes func(id int64) int64
+	// Checkpoints has the seconds that remain of some leases in the first state that this member opens. It must be empty if the member has
+	// run before, because the member may then have confirmed a renewal.
+	Checkpoints map[int64]int64
 	// ExpiryBytes lowers the memory that the revocations in one entry may need, unless it is 0. A larger lease gets an entry of its own.
 	ExpiryBytes int64
 }
@@ -100,8 +103,6 @@ type Lessor struct {
 	// table is read through get and page, which apply restart.
 	table   btree.Map[int64, *leased]
 	restart restart
-	// checkpoints is set by UseCheckpoints, and cleared when a table is adopted.
-	checkpoints map[int64]int64
 	// assumed are the ids of those whose deadline may be too late; see leased.
 	assumed btree.Set[int64]
 	// late is an index: entries up to it were committed before this member had them, or were in its log at boot. What they

@@ -14,12 +14,12 @@ import (
 // Table has the leases of a state that was opened, for [Lessor.AdoptTable]. Building it takes time in proportion to their number, so
 // that is done off the loop.
 type Table struct {
-	leases *btree.Map[int64, *leased] // nil in the zero value
+	leases btree.Map[int64, *leased]
 }
 
 // NewTable returns a table of these leases. It may be called from any goroutine.
 func NewTable(list []lease.Lease) *Table {
-	t := &Table{leases: btree.NewMap[int64, *leased]()}
+	t := &Table{}
 	for _, g := range list {
 		t.leases.Set(g.ID, newLeased(g))
 	}
@@ -43,20 +43,13 @@ type restart struct {
 	next     int64
 }
 
-// UseCheckpoints sets the seconds that remain of some leases in the first state that this member opens. It must not be called if the member
-// has run before, because the member may then have confirmed a renewal.
-func (l *Lessor) UseCheckpoints(remaining map[int64]int64) { l.checkpoints = remaining }
-
 // Adopt is AdoptTable for a list of leases.
 func (l *Lessor) Adopt(list []lease.Lease) { l.AdoptTable(NewTable(list)) }
 
 // AdoptTable takes over the leases of a state that was opened, and owns t from then on. Earlier renewals are forgotten, also for leases
 // with the same id as before: the id may have been reused.
 func (l *Lessor) AdoptTable(t *Table) {
-	l.table.Clear()
-	if t.leases != nil {
-		l.table = *t.leases
-	}
+	l.table = t.leases
 	l.assumed.Clear()
 	if d := l.lead; d != nil {
 		d.expiry.Clear()
@@ -69,12 +62,12 @@ func (l *Lessor) AdoptTable(t *Table) {
 		}
 	}
 	l.restartAll()
-	for _, id := range slices.Sorted(maps.Keys(l.checkpoints)) {
+	for _, id := range slices.Sorted(maps.Keys(l.cfg.Checkpoints)) {
 		if e, ok := l.get(id); ok {
-			e.deadline = min(e.deadline, later(l.Now(), time.Duration(min(l.checkpoints[id], lease.MaxTTL))*time.Second))
+			e.deadline = min(e.deadline, later(l.Now(), time.Duration(min(l.cfg.Checkpoints[id], lease.MaxTTL))*time.Second))
 		}
 	}
-	l.checkpoints = nil
+	l.cfg.Checkpoints = nil
 }
 
 func (l *Lessor) restartAll() {

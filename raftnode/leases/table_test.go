@@ -151,7 +151,7 @@ func TestCheckpointsApplyOnce(t *testing.T) {
 		e, _ := m.get(id)
 		return e.deadline - m.Lessor.Now()
 	}
-	m.UseCheckpoints(map[int64]int64{1: 1, 2: math.MaxInt64, 99: 1})
+	m.cfg.Checkpoints = map[int64]int64{1: 1, 2: math.MaxInt64, 99: 1}
 	m.Adopt(leaseList(3))
 	if remaining(1) != time.Second || remaining(2) != ttl*time.Second || remaining(3) != ttl*time.Second {
 		t.Errorf("the leases have %v, %v and %v left", remaining(1), remaining(2), remaining(3))

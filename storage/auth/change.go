@@ -55,19 +55,19 @@ func (s *State) Disable() Change {
 
 // begin returns a state that may be changed until it is handed out, at the next auth revision.
 func (s *State) begin() Change {
-	next, t := *s, *s.read() // cloning a tree marks the original, which others may be reading; t is ours
-	next.trees = &trees{*t.users.Clone(), *t.roles.Clone(), *t.grants.Clone()}
+	next := *s // copying a tree marks the original, which others may be reading; this one is ours
+	next.users, next.roles, next.grants = *next.users.Clone(), *next.roles.Clone(), *next.grants.Clone()
 	next.Revision++
 	return Change{&next, []Row{{backend.Auth, keyRevision, binary.BigEndian.AppendUint64(nil, next.Revision)}}}
 }
 
 func (c *Change) setUser(u *User) {
-	before, _ := c.State.trees.users.Set(u.Name, u.unmerged())
+	before, _ := c.State.users.Set(u.Name, u.unmerged())
 	c.State.indexGrants(before, u)
 	c.Rows = append(c.Rows, Row{backend.AuthUsers, []byte(u.Name), u.encode()})
 }
 
 func (c *Change) setRole(r *Role) {
-	c.State.trees.roles.Set(r.Name, r)
+	c.State.roles.Set(r.Name, r)
 	c.Rows = append(c.Rows, Row{backend.AuthRoles, []byte(r.Name), r.encode()})
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// trees.grants is an index from roles to their users, so that changing or deleting a role does not visit all users. It is derived
+// State.grants is an index from roles to their users, so that changing or deleting a role does not visit all users. It is derived
 // from the users, and is not stored.
 
 // grantPrefix begins the index keys of a role. It includes the length of the name, because a name may contain any byte.
@@ -17,14 +17,14 @@ func (s *State) indexGrants(before, after *User) {
 	if before != nil {
 		for _, role := range before.Roles {
 			if after == nil || !after.HasRole(role) {
-				s.trees.grants.Delete(grantPrefix(role) + before.Name)
+				s.grants.Delete(grantPrefix(role) + before.Name)
 			}
 		}
 	}
 	if after != nil {
 		for _, role := range after.Roles {
 			if before == nil || !before.HasRole(role) {
-				s.trees.grants.Insert(grantPrefix(role) + after.Name)
+				s.grants.Insert(grantPrefix(role) + after.Name)
 			}
 		}
 	}
@@ -33,7 +33,7 @@ func (s *State) indexGrants(before, after *User) {
 // usersWith returns the users that have a role, ordered by name.
 func (s *State) usersWith(role string) (users []*User) {
 	prefix := grantPrefix(role)
-	for key := range s.read().grants.Ascend(prefix) {
+	for key := range s.grants.Ascend(prefix) {
 		name, ok := strings.CutPrefix(key, prefix)
 		if !ok {
 			break

@@ -26,8 +26,8 @@ func (s *State) Summary() Summary {
 		on = 1
 	}
 	return Summary{
-		Users:    uint32(s.read().users.Len()),
-		Roles:    uint32(s.read().roles.Len()),
+		Users:    uint32(s.users.Len()),
+		Roles:    uint32(s.roles.Len()),
 		Auth:     checksum([]byte{on}, binary.BigEndian.AppendUint64(nil, s.Revision)),
 		Disabled: s.Disabled,
 	}
@@ -49,7 +49,7 @@ func Load(tx *bbolt.Tx, want Summary) (*State, error) {
 	if got := s.Summary(); got != want {
 		return nil, fmt.Errorf("load users and roles: %+v instead of %+v: %w", got, want, backend.ErrDamaged)
 	}
-	s.unmergeRolesOf(slices.Collect(s.read().users.Values()))
+	s.unmergeRolesOf(slices.Collect(s.users.Values()))
 	return s, nil
 }
 
@@ -79,7 +79,7 @@ func (s *State) loadNumber(key, value []byte) error {
 func (s *State) loadUser(key, value []byte) error {
 	u, err := decodeUser(key, value)
 	if err == nil {
-		s.trees.users.Set(u.Name, u)
+		s.users.Set(u.Name, u)
 		s.indexGrants(nil, u)
 	}
 	return err
@@ -88,7 +88,7 @@ func (s *State) loadUser(key, value []byte) error {
 func (s *State) loadRole(key, value []byte) error {
 	r, err := decodeRole(key, value)
 	if err == nil {
-		s.trees.roles.Set(r.Name, r)
+		s.roles.Set(r.Name, r)
 	}
 	return err
 }

@@ -44,7 +44,7 @@ func (u *User) unmerged() *User {
 func (s *State) unmergeRolesOf(users []*User) {
 	for _, u := range users {
 		if len(u.Roles) > rolesAtHand {
-			s.trees.users.Set(u.Name, u.unmerged())
+			s.users.Set(u.Name, u.unmerged())
 		}
 	}
 }

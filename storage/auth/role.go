@@ -33,7 +33,7 @@ func (s *State) RoleDelete(r *pb.AuthRoleDeleteRequest) (Change, error) {
 		return Change{}, ErrRoleNotFound
 	}
 	c := s.begin()
-	c.State.trees.roles.Delete(name)
+	c.State.roles.Delete(name)
 	c.Rows = append(c.Rows, Row{Bucket: backend.AuthRoles, Key: []byte(name)})
 	for _, u := range s.usersWith(name) {
 		c.setUser(u.with(without(u.Roles, name)))

@@ -19,49 +19,36 @@ type State struct {
 	// Disabled is the auth revision at which auth was last switched off, 0 if it never was.
 	Disabled uint64
 
-	trees *trees // nil in the zero value
-}
-
-// trees are behind a pointer because a B-tree is not comparable, and State is.
-type trees struct {
 	users btree.Map[string, *User]
 	roles btree.Map[string, *Role]
 	// grants indexes the users by role; see grants.go.
 	grants btree.Set[string]
 }
 
-// read returns the trees for reading.
-func (s *State) read() *trees {
-	if s.trees == nil {
-		return new(trees)
-	}
-	return s.trees
-}
-
 // New returns the state of a new cluster: nobody, and auth off.
-func New() *State { return &State{Revision: 1, trees: new(trees)} }
+func New() *State { return &State{Revision: 1} }
 
 // IsNew reports whether there is nobody, and never was.
 func (s *State) IsNew() bool { return s.Summary() == New().Summary() }
 
 // User returns a user, or nil if there is none of that name.
 func (s *State) User(name string) *User {
-	return s.read().users.Get(name)
+	return s.users.Get(name)
 }
 
 // Role returns a role, or nil if there is none of that name.
 func (s *State) Role(name string) *Role {
-	return s.read().roles.Get(name)
+	return s.roles.Get(name)
 }
 
 // Users lists the names of all users, in order.
 func (s *State) Users() []string {
-	return slices.AppendSeq(make([]string, 0, s.read().users.Len()), s.read().users.Keys())
+	return slices.AppendSeq(make([]string, 0, s.users.Len()), s.users.Keys())
 }
 
 // Roles lists the names of all roles, in order.
 func (s *State) Roles() []string {
-	return slices.AppendSeq(make([]string, 0, s.read().roles.Len()), s.read().roles.Keys())
+	return slices.AppendSeq(make([]string, 0, s.roles.Len()), s.roles.Keys())
 }
 
 // User is who may log in. It must not be changed.

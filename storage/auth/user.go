@@ -53,7 +53,7 @@ func (s *State) UserDelete(r *pb.AuthUserDeleteRequest) (Change, error) {
 		return Change{}, ErrUserNotFound
 	}
 	c := s.begin()
-	deleted, _ := c.State.trees.users.Delete(r.GetName())
+	deleted, _ := c.State.users.Delete(r.GetName())
 	c.State.indexGrants(deleted, nil)
 	c.Rows = append(c.Rows, Row{Bucket: backend.AuthUsers, Key: []byte(r.GetName())})
 	return c, nil

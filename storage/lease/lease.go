@@ -66,7 +66,7 @@ type Set struct {
 // held is a lease with the keys attached to it.
 type held struct {
 	Lease
-	keys keySet
+	keys Keys
 	// generation is the set's when this value was created. A value of an older generation may be part of a snapshot, and is immutable.
 	generation uint64
 }
@@ -113,8 +113,8 @@ func (s *Set) Drop(id int64) Keys {
 	invariant.Check(exists, "lease %x is revoked and does not exist", id)
 	s.view = nil
 	s.changes = append(s.changes, change{Lease: h.Lease, revoked: true})
-	s.attached, s.attachedBytes = s.attached-h.keys.len(), s.attachedBytes-h.keys.bytes
-	return h.keys.export()
+	s.attached, s.attachedBytes = s.attached-h.keys.Len(), s.attachedBytes-h.keys.bytes
+	return h.keys
 }
 
 // mutable returns a lease that is about to be modified, or nil if it does not exist. It copies a lease that a snapshot shares.
@@ -159,7 +159,7 @@ func (s *Set) Held(id int64) (keys Keys, ok bool) {
 	if !ok {
 		return Keys{}, false
 	}
-	return h.keys.export(), true
+	return h.keys, true
 }
 
 // Keys lists the keys of a lease in order. ok is false when there is no such lease.

@@ -5,7 +5,7 @@ import "github.com/tidwall/btree/v2"
 // View is an immutable snapshot of a [Set]. It shares its B-trees with the set (copy-on-write), and may be read from any goroutine.
 // A nil View has no leases.
 type View struct {
-	leases        *btree.Map[int64, *held]
+	leases        btree.Map[int64, *held]
 	attached      int
 	attachedBytes int64
 }
@@ -13,7 +13,7 @@ type View struct {
 // View returns a snapshot of the set, in constant time.
 func (s *Set) View() *View {
 	if s.view == nil {
-		s.view = &View{leases: s.leases.Clone(), attached: s.attached, attachedBytes: s.attachedBytes}
+		s.view = &View{leases: *s.leases.Clone(), attached: s.attached, attachedBytes: s.attachedBytes}
 		s.generation++
 	}
 	return s.view
@@ -21,7 +21,7 @@ func (s *Set) View() *View {
 
 // Len is the number of leases.
 func (v *View) Len() int {
-	if v == nil || v.leases == nil {
+	if v == nil {
 		return 0
 	}
 	return v.leases.Len()
@@ -37,12 +37,12 @@ func (v *View) Attached() (keys int, keyBytes int64) {
 
 // Held returns the keys of a lease. ok is false when there is no such lease.
 func (v *View) Held(id int64) (keys Keys, ok bool) {
-	if v.Len() == 0 {
+	if v == nil {
 		return Keys{}, false
 	}
 	h, ok := v.leases.Lookup(id)
 	if !ok {
 		return Keys{}, false
 	}
-	return h.keys.export(), true
+	return h.keys, true
 }
