@@ -130,28 +130,6 @@ func (n *Node) QueryLease(q *LeaseQuery) {
 	}})
 }
 
-// LeaseAccess asks whether a user may read or write all keys of a lease, by what this node has applied. Done runs exactly once, on the loop;
-// found is false when there is no such lease.
-type LeaseAccess struct {
-	ID    int64
-	User  string
-	Write bool
-	Done  func(allowed, found bool, err error)
-}
-
-// AskLeaseAccess answers without asking other members: it is for each renewal.
-func (n *Node) AskLeaseAccess(q *LeaseAccess) {
-	switch {
-	case n.stopped:
-		q.Done(false, false, ErrStopped)
-	case !n.published.Ready:
-		q.Done(false, false, ErrNotReady)
-	default:
-		allowed, found := n.view.LeaseAccess(q.ID, q.User, q.Write)
-		q.Done(allowed, found, nil)
-	}
-}
-
 // Leases lists what this node knows now, in order of ids. Its deadlines are the leader's, or close to them. The call occupies the loop
 // until all leases are copied; a [LeasePage] does not.
 func (n *Node) Leases() []LeaseStatus {

@@ -71,8 +71,8 @@ func TestEncodedRange(t *testing.T) {
 		{Key: []byte("a"), RangeEnd: []byte("a02"), SortTarget: pb.RangeRequest_VERSION},
 		{Key: []byte("a"), RangeEnd: []byte{0}, Revision: 200, SortTarget: pb.RangeRequest_CREATE, SortOrder: pb.RangeRequest_DESCEND},
 	} {
-		if plain := r.SortTarget == pb.RangeRequest_KEY; !apply.IsEncodable(r) || apply.IsPlain(r) != plain {
-			t.Errorf("%v: encodable: %t, plain: %t", r, apply.IsEncodable(r), apply.IsPlain(r))
+		if !apply.IsEncodable(r) {
+			t.Errorf("%v is not encodable", r)
 		}
 		want, err := k.rangeAsMessage(t.Context(), r)
 		if err != nil {
@@ -92,14 +92,6 @@ func TestEncodedRange(t *testing.T) {
 		plain, err := proto.MarshalOptions{Deterministic: true}.Marshal(want)
 		if err != nil || !cmp.Equal(encoded, plain) {
 			t.Errorf("%v: its bytes are not those of the message, %v", r, err)
-		}
-	}
-	for _, r := range []*pb.RangeRequest{
-		{CountOnly: true}, {KeysOnly: true}, {MinModRevision: 2}, {SortOrder: pb.RangeRequest_DESCEND},
-		{SortTarget: pb.RangeRequest_MOD}, {SortTarget: pb.RangeRequest_VALUE, SortOrder: pb.RangeRequest_ASCEND},
-	} {
-		if apply.IsPlain(r) {
-			t.Errorf("%v is plain", r)
 		}
 	}
 }

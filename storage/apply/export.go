@@ -73,7 +73,7 @@ func (f *Flush) content(changes backend.Uncommitted) []backend.Content {
 	content := []backend.Content{
 		{Bucket: backend.Key, Rows: keys.Rows},
 		{Bucket: backend.Lease, Rows: func(tx *bbolt.Tx, _ bool, add func(key, value []byte) error) error {
-			count, err := lease.ExportWith(tx, changes, add)
+			count, err := lease.Export(tx, changes, add)
 			if err == nil && count != leases {
 				err = fmt.Errorf("%d leases instead of %d: %w", count, leases, backend.ErrDamaged)
 			}
@@ -92,7 +92,7 @@ func (f *Flush) content(changes backend.Uncommitted) []backend.Content {
 	}
 	for _, bucket := range auth.Buckets {
 		content = append(content, backend.Content{Bucket: bucket, Rows: func(tx *bbolt.Tx, _ bool, add func(key, value []byte) error) error {
-			return auth.ExportWith(tx, changes, bucket, users, add)
+			return auth.Export(tx, changes, bucket, users, add)
 		}})
 	}
 	return content

@@ -77,12 +77,6 @@ func within(rev, low, high int64) bool {
 	return (low == 0 || rev >= low) && (high == 0 || rev <= high)
 }
 
-// IsPlain reports whether the response to a range has its pairs as they are stored, in key order, and all up to the limit.
-func IsPlain(req *pb.RangeRequest) bool {
-	return IsEncodable(req) && req.GetSortTarget() == pb.RangeRequest_KEY && !req.GetKeysOnly() &&
-		req.GetSortOrder() != pb.RangeRequest_DESCEND
-}
-
 // IsEncodable reports whether RangeEncoded can serve a range. It must return unfiltered pairs: either in ascending or descending key
 // order, or all of them with their values, sorted by a revision or the version.
 func IsEncodable(req *pb.RangeRequest) bool {

@@ -21,13 +21,8 @@ import (
 var Buckets = [][]byte{backend.Auth, backend.AuthUsers, backend.AuthRoles}
 
 // Export calls add with each row of a bucket, as etcd writes it. want is the summary of the state that the rows add up to. What add gets
-// aliases the file.
-func Export(tx *bbolt.Tx, bucket []byte, want Summary, add func(key, value []byte) error) error {
-	return ExportWith(tx, backend.Uncommitted{}, bucket, want, add)
-}
-
-// ExportWith is [Export] for a file that lacks some changes.
-func ExportWith(tx *bbolt.Tx, changes backend.Uncommitted, bucket []byte, want Summary, add func(key, value []byte) error) error {
+// aliases the file. changes are those that the file lacks.
+func Export(tx *bbolt.Tx, changes backend.Uncommitted, bucket []byte, want Summary, add func(key, value []byte) error) error {
 	s := New()
 	load := s.loader(bucket)
 	err := changes.ForEach(bucket, tx.Bucket(bucket).Cursor(), func(key, value []byte) error {

@@ -15,7 +15,7 @@ func TestInspect(t *testing.T) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Inspect(fsys, dir); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := (Options{}).Inspect(fsys, dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("nothing there: %v", err)
 	}
 	mustClose(t, mustCreate(t, fsys, put(Key, "a", "1")))
@@ -28,7 +28,7 @@ func TestInspect(t *testing.T) {
 	if err := writeFile(fsys, g.file(reopeningName), nil); err != nil {
 		t.Fatal(err)
 	}
-	v, err := Inspect(fsys, dir)
+	v, err := (Options{}).Inspect(fsys, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestInspect(t *testing.T) {
 	if err := Condemn(fsys, dir, "rotten"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Inspect(fsys, dir); !errors.Is(err, ErrDamaged) {
+	if _, err := (Options{}).Inspect(fsys, dir); !errors.Is(err, ErrDamaged) {
 		t.Errorf("condemned: %v", err)
 	}
 	if err := fsys.Remove(g.file(condemnedName)); err != nil {
@@ -47,7 +47,7 @@ func TestInspect(t *testing.T) {
 	if err := os.Truncate(g.osPath(), 100); err != nil {
 		t.Fatal(err)
 	}
-	if v, err := Inspect(fsys, dir); !errors.Is(err, ErrDamaged) || v.File != g.file(dbName) {
+	if v, err := (Options{}).Inspect(fsys, dir); !errors.Is(err, ErrDamaged) || v.File != g.file(dbName) {
 		t.Errorf("cut off: %+v, %v", v, err)
 	}
 	if _, err := OpenReadOnly(fsys, dir); !errors.Is(err, ErrDamaged) {

@@ -37,23 +37,6 @@ func (c Chain) Head(fsys fs.FS) (Head, error) {
 	return h, err
 }
 
-// Lineages returns [GroupLineages] of the chains in a folder. It skips a chain whose mark cannot be read.
-func Lineages(fsys fs.FS) ([][]Chain, error) {
-	all, err := List(fsys)
-	if err != nil {
-		return nil, err
-	}
-	var heads []Head
-	for _, c := range all {
-		h, err := c.Head(fsys)
-		if err != nil && h.Mark != nil {
-			return nil, err
-		}
-		heads = append(heads, h)
-	}
-	return GroupLineages(heads), nil
-}
-
 // GroupLineages groups the complete chains by the history that they belong to, oldest first. A cluster ID has several lineages if its
 // source lost history: a member that was wiped keeps the ID, and so does a restored etcd.
 func GroupLineages(heads []Head) (groups [][]Chain) {

@@ -27,12 +27,24 @@ func TestLineages(t *testing.T) {
 			folder[name+chain.LineageName] = &fstest.MapFile{Data: []byte(c.lineage)}
 		}
 	}
-	lineages, err := chain.Lineages(folder)
+	all, err := chain.List(folder)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var heads []chain.Head
+	for _, c := range all {
+		h, err := c.Head(folder)
+		if err != nil {
+			t.Fatal(err)
+		}
+		heads = append(heads, h)
+	}
+	lineages := chain.GroupLineages(heads)
 	var sizes []int
 	for _, l := range lineages {
 		sizes = append(sizes, len(l))
 	}
-	if err != nil || !slices.Equal(sizes, []int{2, 2, 2}) {
-		t.Errorf("%v, %v", lineages, err)
+	if !slices.Equal(sizes, []int{2, 2, 2}) {
+		t.Errorf("%v", lineages)
 	}
 }

@@ -94,13 +94,9 @@ func Load(tx *bbolt.Tx) (*Set, error) {
 	return s, nil
 }
 
-// Export calls add with each record in a state file as etcd stores it, in order, and returns their number.
-func Export(tx *bbolt.Tx, add func(key, value []byte) error) (count int, err error) {
-	return ExportWith(tx, backend.Uncommitted{}, add)
-}
-
-// ExportWith is [Export] for a file that lacks some changes.
-func ExportWith(tx *bbolt.Tx, changes backend.Uncommitted, add func(key, value []byte) error) (count int, err error) {
+// Export calls add with each record in a state file as etcd stores it, in order, and returns their number. changes are those that the
+// file lacks.
+func Export(tx *bbolt.Tx, changes backend.Uncommitted, add func(key, value []byte) error) (count int, err error) {
 	err = changes.ForEach(backend.Lease, tx.Bucket(backend.Lease).Cursor(), func(k, stored []byte) error {
 		if _, err := decode(k, stored); err != nil {
 			return err

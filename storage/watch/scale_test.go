@@ -250,8 +250,8 @@ func TestMemoryLimit(t *testing.T) {
 	}
 }
 
-// TestSpecPages: every watcher that stays is on a page, although others are canceled between the pages.
-func TestSpecPages(t *testing.T) {
+// TestPositionPages: every watcher that stays is on a page, although others are canceled between the pages.
+func TestPositionPages(t *testing.T) {
 	w := newWorld(t, rand.New(rand.NewPCG(1, 1)))
 	w.hub.step = 8
 	s, missing := w.open(), map[string]bool{}
@@ -259,13 +259,13 @@ func TestSpecPages(t *testing.T) {
 		s.Create(0, Spec{Key: numberedKey(i)})
 		missing[numberedKey(i)] = true
 	}
-	next := s.SpecPages()
+	next := s.PositionPages()
 	for id, page := 0, next(); len(page) > 0; id, page = id+3, next() {
 		if len(page) > int(w.hub.step) {
 			t.Fatalf("a page of %d", len(page))
 		}
-		for _, spec := range page {
-			delete(missing, spec.Key)
+		for _, p := range page {
+			delete(missing, p.Spec.Key)
 		}
 		s.Cancel(int64(id))
 		delete(missing, numberedKey(id))

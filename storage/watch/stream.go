@@ -85,31 +85,19 @@ func (s *Stream) Refuse(why error) {
 	s.reply(Reply{ID: NoWatcher, Created: true, Canceled: true, Err: why, Revision: s.hub.newest.Revision()})
 }
 
-// Specs says what all watchers of the stream want. Its cost grows with their number; see SpecPages.
-func (s *Stream) Specs() []Spec { return describe(s.all, (*watcher).spec) }
-
-// SpecPages returns a function that returns the next page of Specs at each call, and nothing after the last. The loop may do
+// PositionPages returns a function that returns the positions of the next watchers at each call, and nothing after the last. The loop may do
 // other work between the calls: every watcher that exists throughout is on a page, some perhaps on two.
-func (s *Stream) SpecPages() (next func() []Spec) { return pages(s, (*watcher).spec) }
-
-// PositionPages is like SpecPages.
-func (s *Stream) PositionPages() (next func() []Position) { return pages(s, (*watcher).position) }
-
-func pages[T any](s *Stream, of func(*watcher) T) (next func() []T) {
+func (s *Stream) PositionPages() (next func() []Position) {
 	left := len(s.all)
-	return func() []T {
+	return func() []Position {
 		end := min(left, len(s.all))
 		left = max(0, end-s.hub.workWatchers())
-		return describe(s.all[left:end], of)
+		page := make([]Position, end-left)
+		for i, w := range s.all[left:end] {
+			page[i] = w.position()
+		}
+		return page
 	}
-}
-
-func describe[T any](watchers []*watcher, of func(*watcher) T) []T {
-	list := make([]T, len(watchers))
-	for i, w := range watchers {
-		list[i] = of(w)
-	}
-	return list
 }
 
 // Cancel ends a watcher. It reports whether there is one; only then there is a reply.

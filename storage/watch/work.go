@@ -54,14 +54,6 @@ func (w *Work) NeedsFile() bool {
 	return false
 }
 
-// Specs says what those want who are due.
-func (w *Work) Specs() []Spec {
-	specs := make([]Spec, len(w.Due))
-	for i := range w.Due {
-		specs[i] = w.Due[i].Spec
-	}
-	return specs
-}
 
 // Due is a watcher for which there may be events.
 type Due struct {

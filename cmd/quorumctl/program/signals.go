@@ -27,9 +27,6 @@ type StopSignal struct {
 // UntilSignal is for commands that end with the first signal.
 func (run *Run) UntilSignal() *StopSignal { return run.watchSignals(nil) }
 
-// UntilSignals is for commands that also want to know of a second signal, see StopSignal.Again.
-func (run *Run) UntilSignals() *StopSignal { return run.watchSignals(make(chan struct{})) }
-
 // UntilSignalOrHangup also ends with SIGHUP, unless nohup(1) ignores it. It is for commands that must delete clear-text files.
 func (run *Run) UntilSignalOrHangup() *StopSignal {
 	if signal.Ignored(syscall.SIGHUP) {
@@ -38,8 +35,8 @@ func (run *Run) UntilSignalOrHangup() *StopSignal {
 	return run.watchSignals(nil, syscall.SIGHUP)
 }
 
-// UntilAnySignal is UntilSignals for commands that must always clean up. It handles every catchable signal that would end the process, and
-// outlives the reader of the output.
+// UntilAnySignal is for commands that must always clean up. It handles every catchable signal that would end the process, reports a second
+// signal with StopSignal.Again, and outlives the reader of the output.
 func (run *Run) UntilAnySignal() *StopSignal {
 	run.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	signals := abortSignals()
