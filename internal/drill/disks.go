@@ -102,7 +102,7 @@ var diskFull = Scenario{
 		if err := r.lastAndHeal(ctx); err != nil {
 			return err
 		}
-		if r.rejected = r.rejectedForSpace(); r.rejected { // a new leader of an older release may reject writes too
+		if r.rejected = r.rejectedForSpace(); r.rejected {
 			r.note("Round %d: writes were rejected while the disk of %s was full.", r.number, r.name(leader))
 		} else {
 			r.note("Round %d: %s replaced %s as the leader, and no write was rejected for lack of space.", r.number, r.name(next), r.name(leader))

@@ -16,14 +16,12 @@ package ui
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"net/http"
 	"sync"
 
 	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/internal/certs/revocable"
-	"github.com/quorumkv/quorumkv/internal/kubeobject"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/server/internal/clusterstatus"
@@ -134,8 +132,6 @@ type Watch = uiapi.Watch
 func (u *UI) Handler(inside bool) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET "+Path, http.StripPrefix(Path, files))
-	// quorumctl 0.2 and earlier load the field names from the member.
-	mux.HandleFunc("GET "+Path+"kubernetes.json", func(w http.ResponseWriter, _ *http.Request) { reply(w, json.RawMessage(kubeobject.FieldNames)) })
 	mux.HandleFunc("POST "+Path+"stream", func(w http.ResponseWriter, r *http.Request) { u.serveStream(w, r, inside) })
 	if inside {
 		mux.HandleFunc("POST "+Path+"login", u.serveLogin)

@@ -54,7 +54,6 @@ func (w *Work) NeedsFile() bool {
 	return false
 }
 
-
 // Due is a watcher for which there may be events.
 type Due struct {
 	ID   int64
