@@ -125,8 +125,8 @@ var scripts = []suite{
 		go test -C test ./internal/powercut
 		size=(-quick -cuts=3)
 		if [ ! "$QUICK" ]; then
-			GOARCH=arm64 go build -o bin/arm64/ ./cmd/quorumkv; unsynced=$(programs unsynced-wal)
-			size=(-unsynced="$unsynced" -arm64="$PWD/bin/arm64/quorumkv")
+			GOARCH=arm64 go build -o bin/arm64/ ./cmd/quorumkv; wal=$(programs unsynced-wal); files=$(programs unsynced-files)
+			size=(-unsynced="$wal" -unsynced-files="$files" -arm64="$PWD/bin/arm64/quorumkv")
 		fi
 		use_commit $COMMIT
 		go test -C test -timeout 150m -parallel 4 -v -run "/$CASE" ./faults/powerloss "${size[@]}" "$@"`},
