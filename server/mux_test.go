@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/server/port/porttest"
 )
 
@@ -247,33 +248,44 @@ func TestShutdownLetsRequestsFinish(t *testing.T) {
 	n := newSoloNode(t)
 	e := serve(t, n, testConfig())
 	conn := e.dial(t)
-	inRead, proceed := make(chan struct{}), make(chan struct{})
+	held := make(chan chan struct{})
 	n.beforeRead = func(context.Context) {
-		close(inRead)
+		proceed := make(chan struct{})
+		held <- proceed
 		<-proceed
 	}
-	answered := make(chan error, 1)
-	go func() {
-		_, err := pb.NewKVClient(conn).Range(context.Background(), &pb.RangeRequest{Key: []byte("k")})
-		answered <- err
-	}()
-	<-inRead
+	beginRead := func() (finish func()) {
+		answered := make(chan error, 1)
+		go func() {
+			_, err := pb.NewKVClient(conn).Range(context.Background(), &pb.RangeRequest{Key: []byte("k")})
+			answered <- err
+		}()
+		proceed := <-held
+		return func() {
+			close(proceed)
+			if err := <-answered; err != nil {
+				t.Errorf("request during the stop: %v", err)
+			}
+		}
+	}
+	finishEarly := beginRead()
 	stopped := make(chan struct{})
 	go func() {
 		e.port.Shutdown(testContext(t))
 		close(stopped)
 	}()
-	for { // until the port is closed
+	// A request from before the stop keeps the port open. A later one does not, and is under way when the port closes.
+	testkit.Eventually(t, "the stop begins", e.api.accepted.stopping.Load)
+	finishLate := beginRead()
+	finishEarly()
+	testkit.Eventually(t, "the port closes", func() bool {
 		c, err := net.Dial("tcp", e.addr)
-		if err != nil {
-			break
+		if err == nil {
+			c.Close()
 		}
-		c.Close()
-	}
-	close(proceed)
-	if err := <-answered; err != nil {
-		t.Errorf("request during the stop: %v", err)
-	}
+		return err != nil
+	})
+	finishLate()
 	<-stopped
 	if l, err := net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
