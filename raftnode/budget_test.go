@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
@@ -28,7 +29,7 @@ func electedCluster(t *testing.T, cfg raftnode.Config) *cluster {
 // The log of every node stays within a share of the memory while one follower does not keep up, and the follower catches up afterwards.
 func TestLogsFitMemoryBesideSlowFollower(t *testing.T) {
 	const writes = smallMemory / 2 / largeValue
-	for _, lane := range []string{"apply", "flush", "wal"} {
+	for _, lane := range testkit.Size([]string{"apply"}, []string{"apply", "flush", "wal"}) {
 		t.Run(lane, func(t *testing.T) {
 			c := electedCluster(t, raftnode.Config{Memory: smallMemory})
 			leader, slow := c.node(1), c.node(3)

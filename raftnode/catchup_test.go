@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/raftnode"
 )
 
@@ -135,7 +136,7 @@ func TestCatchUpUnderLoad(t *testing.T) {
 // A link that carries one chunk in several seconds is slow, and not broken. One stream is enough, and few chunks are sent twice.
 func TestCatchUpOverNarrowLink(t *testing.T) {
 	const mostDuplicates = 24 // three windows
-	for _, secondsPerChunk := range []int{2, 12} {
+	for _, secondsPerChunk := range testkit.Size([]int{2}, []int{2, 12}) {
 		for _, hasState := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%d s per chunk, has a state: %t", secondsPerChunk, hasState), func(t *testing.T) {
 				c := newCatchUp(t, 2<<20, 2<<20)

@@ -20,7 +20,7 @@ import (
 func crashAtEach(t *testing.T, story func(t *testing.T, op int, power bool) (crashed bool)) {
 	t.Helper()
 	op := 1
-	for ; story(t, op, false) && story(t, op, true); op++ {
+	for ; story(t, op, false) && story(t, op, true); op += testkit.Size(4, 1) {
 		if t.Failed() {
 			t.Fatalf("crash at operation %d", op)
 		}
@@ -28,7 +28,7 @@ func crashAtEach(t *testing.T, story func(t *testing.T, op int, power bool) (cra
 	if op < 10 {
 		t.Fatalf("only %d crashes: the story does not do what it is for", op)
 	}
-	t.Logf("%d crashes", op-1)
+	t.Logf("crashes before operation %d", op)
 }
 
 // TestCreationInterrupted cuts the making of a data directory at every file operation. The next start finishes it, and

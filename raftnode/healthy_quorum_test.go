@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -477,7 +478,7 @@ func (c *cluster) highestTerm() (term uint64) {
 
 // No other leader would do better if all disks are slow, even if the leader does not hear every voter.
 func TestSlowDisksOnAllMembersCauseNoElection(t *testing.T) {
-	const fiveMinutes = 3000
+	ticks := testkit.Size(400, 3000) // 40 seconds, or five minutes
 	for _, tc := range []struct{ name, settings, fault string }{
 		{"three", "nodes=3 pings=1", ""},
 		{"three, one down", "nodes=3 pings=1", "crash 3"},
@@ -495,7 +496,7 @@ func TestSlowDisksOnAllMembersCauseNoElection(t *testing.T) {
 					s.play(t, tc.fault)
 					// The small differences move the members' jobs out of phase.
 					disks := slowDisks{s: s, ticks: func(n *node) int { return sync + int(n.id)%3 }}
-					if terms := disks.run(t, fiveMinutes, putEvery); terms > 0 {
+					if terms := disks.run(t, ticks, putEvery); terms > 0 {
 						t.Errorf("%d terms have begun, want none", terms)
 					}
 				})
