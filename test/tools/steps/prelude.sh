@@ -9,6 +9,9 @@ trap 'trap - TERM; kill -TERM $$' TERM
 # The previous release, which is the only earlier commit that the tests build.
 previous=6487ac05
 
+# The packages whose unit tests are in the suite unit, and not in unit-short.
+tool_packages='/internal/(backup|takeover|etcddir)(/|$)'
+
 go() { command "${GO:-go}" "$@"; }
 linux() { [ "$(uname -s)" = Linux ]; }
 tool() { go run -C test/tools "./$1" "${@:2}"; }

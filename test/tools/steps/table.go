@@ -12,8 +12,8 @@ var scripts = []suite{
 	{name: "format", minutes: 1, what: "gofmt",
 		script: `files=$(gofmt -l .); [ -z "$files" ] || { echo "gofmt would change:" $files; exit 1; }`},
 	// Many unit tests wait for timers, so more of them run at a time than a small machine has cores. Package server takes longest.
-	{name: "unit-short", minutes: 3, what: "the unit tests, at a small size", script: `
-		go test -vet=off -p 4 -parallel 8 -timeout 30m -short ./server ./... "$@"
+	{name: "unit-short", minutes: 3, what: "the unit tests, at a small size, and without backups and takeovers", script: `
+		go test -vet=off -p 4 -parallel 8 -timeout 30m -short ./server $(go list ./... | grep -Ev "$tool_packages") "$@"
 		go test -C test/tools -vet=off -p 4 -parallel 8 -timeout 30m ./sim/... ./internal/... "$@"
 		go test -C test/tools -vet=off -run '^TestEveryTestIsInASuite$' ./steps
 		go test -C test -vet=off -parallel 8 -short ./internal/planted "$@"`},
@@ -33,6 +33,7 @@ var scripts = []suite{
 	{name: "models", minutes: 1, background: true, what: "the models of elections, leases and reads, exhaustively",
 		needs: "spin cc", script: `test/tools/models/check.sh $CASE`},
 	{name: "unit", minutes: 4, what: "the unit tests that unit-short shrinks or omits, at full size", wants: "root git zsh fish systemd", script: `
+		go test -vet=off -p 4 -parallel 8 -timeout 30m -short $(go list ./... | grep -E "$tool_packages") "$@"
 		tool retest sized -vet=off -parallel 8 -timeout 30m "$@"
 		go test -C test/tools -vet=off -p 4 -parallel 8 -timeout 30m ./scaling/... ./vet/... ./protogen ./retest ./steps "$@"`},
 	{name: "compare", minutes: 2, what: "the responses to 52,000 random requests against etcd's, and quorumctl against etcdctl", needs: "linux", script: `
