@@ -8,7 +8,9 @@ import (
 // pack keeps the data directories below folder, without what only reserves space.
 func pack(t *testing.T, folder, archive string) {
 	t.Helper()
-	tar(t, "--create", "--gzip", "--file", archive, "--directory", folder, "--owner=0", "--group=0", "--mtime=@0",
+	sparse := t.TempDir()
+	mustRun(t, "cp", "--archive", "--sparse=always", folder+"/.", sparse)
+	tar(t, "--create", "--gzip", "--sparse", "--file", archive, "--directory", sparse, "--owner=0", "--group=0", "--mtime=@0",
 		"--exclude=ballast", "--exclude=next.tmp", "--exclude=*.sock", ".")
 }
 

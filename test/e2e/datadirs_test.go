@@ -26,7 +26,7 @@ import (
 )
 
 var (
-	record      = flag.String("record", "", "commit whose data directories are written into testdata/released")
+	record      = flag.String("record", "", "commit whose fixtures are written into testdata/released")
 	recordUsers = flag.Bool("users", false, "the directories that are written have users")
 )
 
@@ -36,10 +36,6 @@ const releasedDirs = "testdata/released"
 
 // TestReleasedDataDirectories opens what earlier programs wrote: a member alone and three, stopped by SIGKILL, so that state
 // file and log both count. All that a client could read is there, and the cluster takes writes and another restart.
-//
-// A new format version gets directories of the last commit before it and of the first with it:
-//
-//	go test ./e2e -run TestRecordDataDirectories -record COMMIT [-users]
 func TestReleasedDataDirectories(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
@@ -74,15 +70,22 @@ func TestReleasedDataDirectories(t *testing.T) {
 	}
 }
 
-// TestRecordDataDirectories writes the archives, with -record.
-func TestRecordDataDirectories(t *testing.T) {
+// releaseToRecord returns the programs of the commit that -record names, and skips the test without that flag.
+func releaseToRecord(t *testing.T) cluster.Release {
+	t.Helper()
 	if *record == "" {
-		t.Skip("-record COMMIT writes the data directories of a commit")
+		t.Skip("-record COMMIT writes the fixtures of a commit")
 	}
 	old, err := cluster.Released(*record)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return old
+}
+
+// TestRecordDataDirectories writes the archives, with -record.
+func TestRecordDataDirectories(t *testing.T) {
+	old := releaseToRecord(t)
 	for _, members := range []int{1, 3} {
 		name := fmt.Sprintf("%s-%d", *record, members)
 		c := cluster.New(t, cluster.Config{Nodes: members, Movable: true, Program: old.Server, Flags: []string{"--corrupt-check-time=1s"}})

@@ -296,3 +296,14 @@ func (p *patient) bundleHasNoSecrets() {
 		}
 	}
 }
+
+func TestDoctorAndUsageAgainstEtcd(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Config{Nodes: 1, InMemory: true, Program: cluster.Etcd(t)})
+	for _, command := range []string{"usage", "doctor"} {
+		r := offlineTool(t, 1, command, "--endpoints="+c.Nodes[0].ClientURL(), "--command-timeout=30s")
+		if !strings.Contains(r.Stderr, "the server does not support `quorumctl "+command+"`") {
+			t.Errorf("%s:\n%s", command, r.Stderr)
+		}
+	}
+}

@@ -59,14 +59,20 @@ func testCrashDuringInstall(t *testing.T, crashing, restarted cluster.Program) {
 		if installed, _ := n.Metric("quorumkv_snapshots_installed_total"); finishes != (installed == 0) {
 			t.Errorf("%s: %s installed %v snapshots after its restart", stage, n.Name, installed)
 		}
-		for _, name := range []string{"quorumkv_repairs_total", "quorumkv_damaged"} {
-			if value, ok := n.Metric(name); !ok || value != 0 {
-				t.Errorf("%s: %s is %v (exported: %t), want 0", stage, name, value, ok)
-			}
-		}
-		testkit.Eventually(t, stage+": the files of the interrupted installation are removed", func() bool {
-			files, _ := filepath.Glob(filepath.Join(n.Dir, "snap", "*"))
-			return len(files) == 0 && len(match(t, n, "state", "*", "db")) == 1
-		})
+		expectInstallCleanedUp(t, n, stage)
 	}
+}
+
+// expectInstallCleanedUp checks that a member has not taken an interrupted installation for corruption, and removes its files.
+func expectInstallCleanedUp(t *testing.T, n *cluster.Node, stage string) {
+	t.Helper()
+	for _, name := range []string{"quorumkv_repairs_total", "quorumkv_damaged"} {
+		if value, ok := n.Metric(name); !ok || value != 0 {
+			t.Errorf("%s: %s is %v (exported: %t), want 0", stage, name, value, ok)
+		}
+	}
+	testkit.Eventually(t, stage+": the files of the interrupted installation are removed", func() bool {
+		files, _ := filepath.Glob(filepath.Join(n.Dir, "snap", "*"))
+		return len(files) == 0 && len(match(t, n, "state", "*", "db")) == 1
+	})
 }

@@ -30,16 +30,25 @@ const authFixtures = releasedDirs + "/auth"
 
 const fixturePassword = "fixture-password"
 
+// fixtureDirs returns the matches of a pattern, of which there must be at least one.
+func fixtureDirs(t *testing.T, pattern string) []string {
+	t.Helper()
+	dirs, err := filepath.Glob(pattern)
+	if err != nil || len(dirs) == 0 {
+		t.Fatalf("no fixture matches %s: %v", pattern, err)
+	}
+	return dirs
+}
+
 // forAuthFixtures runs a test on the directory of each recorded commit.
 func forAuthFixtures(t *testing.T, test func(t *testing.T, dir string)) {
 	t.Parallel()
 	onlyQuorumKV(t)
-	dirs, err := filepath.Glob(filepath.Join(authFixtures, "*"))
-	if err != nil || len(dirs) == 0 {
-		t.Fatalf("find fixtures: %v (%d directories)", err, len(dirs))
-	}
-	for _, dir := range dirs {
-		t.Run(filepath.Base(dir), func(t *testing.T) { test(t, dir) })
+	for _, dir := range fixtureDirs(t, authFixtures+"/*") {
+		t.Run(filepath.Base(dir), func(t *testing.T) {
+			t.Parallel()
+			test(t, dir)
+		})
 	}
 }
 
@@ -82,8 +91,8 @@ func TestReleasedBackupsWithUsers(t *testing.T) {
 	})
 }
 
-// TestReleasedRestoredDirectory: c4c9b72 restored at a revision of 16 digits. Such a cluster keeps working, and a restore of it starts above
-// all its revisions.
+// TestReleasedRestoredDirectory: a cluster that an earlier build has restored keeps working, and a restore of it starts above all its
+// revisions. Those of c4c9b72 have 16 digits.
 func TestReleasedRestoredDirectory(t *testing.T) {
 	forAuthFixtures(t, func(t *testing.T, dir string) {
 		c := newAuthCluster(t, cluster.Program{})

@@ -15,17 +15,9 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
-// TestRecordAuthFixtures writes the directory of a commit in [authFixtures], with the programs of that commit:
-//
-//	go test ./e2e -run TestRecordAuthFixtures -record COMMIT
+// TestRecordAuthFixtures writes the directory of a commit in [authFixtures], with the programs of that commit.
 func TestRecordAuthFixtures(t *testing.T) {
-	if *record == "" {
-		t.Skip("-record COMMIT writes the fixtures of a commit")
-	}
-	old, err := cluster.Released(*record)
-	if err != nil {
-		t.Fatal(err)
-	}
+	old := releaseToRecord(t)
 	dir, backups := filepath.Join(authFixtures, *record), t.TempDir()
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
@@ -49,13 +41,7 @@ func TestRecordAuthFixtures(t *testing.T) {
 	awaitVoters(t, c, 3)
 
 	// The continuous backups of c4c9b72 have users only as of their snapshot, so the users come first.
-	for _, command := range []string{
-		"user add root:PASSWORD", "user grant-role root root", "user add ann:PASSWORD", "user add fired:PASSWORD", "user add backup --no-password",
-		"role add app", "role grant-permission app readwrite app/ --prefix", "role grant-permission app read shared/ --prefix",
-		"user grant-role ann app", "user grant-role fired app", "user grant-role backup root", "auth enable", "user delete fired",
-	} {
-		mustRun(t, old.Quorumctl, append(asFixtureRoot(c), strings.Fields(strings.ReplaceAll(command, "PASSWORD", fixturePassword))...)...)
-	}
+	addFixtureUsers(t, c, old.Quorumctl)
 	if _, err := c.Client().Compact(t.Context(), c.Revision(0)-2, clientv3.WithCompactPhysical()); err != nil {
 		t.Fatal(err)
 	}
@@ -104,4 +90,16 @@ func writeFixtureKeys(t *testing.T, client *clientv3.Client, round string) {
 		t.Fatal(err)
 	}
 	fixturePut(t, client, "app/leased/"+round, clientv3.WithLease(lease.ID))
+}
+
+// addFixtureUsers adds the users and roles that checkFixtureAccess expects, and enables authentication.
+func addFixtureUsers(t *testing.T, c *cluster.Cluster, quorumctl string) {
+	t.Helper()
+	for _, command := range []string{
+		"user add root:PASSWORD", "user grant-role root root", "user add ann:PASSWORD", "user add fired:PASSWORD", "user add backup --no-password",
+		"role add app", "role grant-permission app readwrite app/ --prefix", "role grant-permission app read shared/ --prefix",
+		"user grant-role ann app", "user grant-role fired app", "user grant-role backup root", "auth enable", "user delete fired",
+	} {
+		mustRun(t, quorumctl, append(asFixtureRoot(c), strings.Fields(strings.ReplaceAll(command, "PASSWORD", fixturePassword))...)...)
+	}
 }

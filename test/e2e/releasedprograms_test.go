@@ -10,12 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
-// releasedCommands are lines of scripts that people have. Those that write come in pairs of the same effect.
+// releasedCommands are lines of scripts that people have.
 const releasedCommands = `put app/1 one
 get app/1
 get app/ --prefix -w json
@@ -46,49 +45,95 @@ check files /does/not/exist
 version
 `
 
-// TestReleasedScripts runs the lines with quorumctl of the first release and with today's, against one cluster: standard
-// output and exit codes are what scripts rely on.
+// programFixtures has a directory of golden files for each recorded commit, with what users of its programs rely on.
+const programFixtures = releasedDirs + "/programs"
+
+// TestRecordPrograms writes the directory of a commit in [programFixtures].
+func TestRecordPrograms(t *testing.T) {
+	old, dir := releaseToRecord(t), filepath.Join(programFixtures, *record)
+	testkit.Must(t, os.MkdirAll(dir, 0o755))
+	write(t, filepath.Join(dir, "scripts.txt"), scriptOutput(t, old.Quorumctl))
+	write(t, filepath.Join(dir, "flags.txt"), flagsInHelp(t, old.Server.Path)+flagsInHelp(t, old.Quorumctl))
+	write(t, filepath.Join(dir, "metrics.txt"), metricLabels(t, old.Server))
+}
+
+// TestReleasedScripts compares standard output and exit codes, which scripts rely on.
 func TestReleasedScripts(t *testing.T) {
 	t.Parallel()
-	old := released(t)
-	quorumctl := quorumctlPath(t)
-	c := cluster.Start(t, cluster.Config{})
-	run := func(path, line string) string {
-		r := runTool(t, path, c.Endpoints(0), "", strings.Fields(line))
-		text := collapse(durations.ReplaceAllString(r.stdout, "$$TIME"))
+	onlyQuorumKV(t)
+	got := scriptOutput(t, quorumctlPath(t))
+	for _, dir := range fixtureDirs(t, programFixtures+"/*") {
+		matchFixture(t, dir, "scripts.txt", got)
+	}
+}
+
+// scriptOutput runs releasedCommands with a quorumctl against a new cluster of the current build, in which n1 leads.
+func scriptOutput(t *testing.T, quorumctl string) string {
+	c := cluster.Start(t, cluster.Config{Movable: true})
+	makeLeader(t, c, 0)
+	put(t, c, "app/1", "zero")
+	var names []string
+	for i, id := range c.MemberIDs() {
+		n, name := c.Nodes[i], "$"+string(rune('A'+i))
+		names = append(names, n.ClientAddr, name+"_ADDRESS", fmt.Sprint(id), name+"_ID", fmt.Sprintf("%x", id), name+"_HEX_ID")
+	}
+	var out strings.Builder
+	for line := range strings.Lines(releasedCommands) {
+		c.AwaitEqual()
+		r := runTool(t, quorumctl, c.Endpoints(0), "", strings.Fields(line))
+		text := strings.NewReplacer(names...).Replace(collapse(durations.ReplaceAllString(r.stdout, "$$TIME")))
 		for _, m := range volatile {
 			text = m.ReplaceAllString(text, "$$VOLATILE")
 		}
-		return fmt.Sprintf("%sexit code %d", text, r.code)
-	}
-	run(quorumctl, "put app/1 zero")
-	for line := range strings.Lines(releasedCommands) {
-		line = strings.TrimSpace(line)
-		if strings.Contains(line, "--cluster") {
-			c.AwaitEqual() // a follower must not catch up between the two commands
+		if strings.HasPrefix(line, "endpoint status") {
+			text = statusFigure.ReplaceAllString(text, "$$N")
 		}
-		want := run(old.Quorumctl, line)
-		got := run(quorumctl, line)
-		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("quorumctl %s: -%s +now\n%s", line, firstRelease, diff)
-		}
+		fmt.Fprintf(&out, "> %s%sexit code %d\n", line, text, r.code)
 	}
+	return out.String()
 }
 
-// volatile is what differs between two answers of one cluster, or says which build it is.
+// statusFigure matches the sizes, terms and indexes of a member, which depend on timing.
+var statusFigure = regexp.MustCompile(`[0-9][0-9.]*`)
+
+// volatile is what differs between two runs, or says which build it is.
 var volatile = []*regexp.Regexp{
 	regexp.MustCompile(`quorumctl version: .*`),
 	regexp.MustCompile(`(API|etcd) version: .*`),
-	regexp.MustCompile(`"?(revision|Revision|version|Version|mod_revision|ModRevision|dbSize\w*|raft\w*Index)"? ?: ?"?[0-9]+`),
+	regexp.MustCompile(`"?(revision|Revision|version|Version|mod_revision|ModRevision|dbSize\w*|raft\w*Index|raft_term|RaftTerm)"? ?: ?"?[0-9]+`),
 }
 
-// TestReleasedFlags: whatever the help of the first release names is still taken.
+// TestReleasedFlags checks that the help still has every command and flag of the recorded releases.
 func TestReleasedFlags(t *testing.T) {
 	t.Parallel()
-	old := released(t)
-	now := cluster.QuorumKV(t)
-	compareHelp(t, old.Server.Path, now.Path)
-	compareHelp(t, old.Quorumctl, quorumctlPath(t))
+	onlyQuorumKV(t)
+	expectReleasedWords(t, "flags.txt", flagsInHelp(t, cluster.QuorumKV(t).Path)+flagsInHelp(t, quorumctlPath(t)))
+}
+
+// expectReleasedWords compares lines of the form "NAME: WORD..." with the golden files. Names and words may be added, but not removed.
+func expectReleasedWords(t *testing.T, file, got string) {
+	t.Helper()
+	parse := func(text string) map[string][]string {
+		words := map[string][]string{}
+		for line := range strings.Lines(text) {
+			name, rest, _ := strings.Cut(line, ":")
+			words[name] = strings.Fields(rest)
+		}
+		return words
+	}
+	now := parse(got)
+	for _, dir := range fixtureDirs(t, programFixtures+"/*") {
+		golden, err := os.ReadFile(filepath.Join(dir, file))
+		testkit.Must(t, err)
+		for name, had := range parse(string(golden)) {
+			has, exists := now[name]
+			if gone := slices.DeleteFunc(had, func(word string) bool { return slices.Contains(has, word) }); !exists {
+				t.Errorf("%s: %s is gone", dir, name)
+			} else if len(gone) > 0 {
+				t.Errorf("%s: %s has lost %v", dir, name, gone)
+			}
+		}
+	}
 }
 
 var (
@@ -96,26 +141,25 @@ var (
 	commandInHelp = regexp.MustCompile(`(?m)^  ([a-z][a-z-]+) +[A-Z]`)
 )
 
-// compareHelp walks through the commands of the old program.
-func compareHelp(t *testing.T, old, now string, command ...string) {
+// flagsInHelp returns a line with the flags of a command, and of each of its subcommands.
+func flagsInHelp(t *testing.T, program string, command ...string) string {
 	t.Helper()
-	args := append(slices.Clone(command), "--help")
-	before, after := cluster.Run(t, old, args, time.Minute), cluster.Run(t, now, args, time.Minute)
-	flags := flagInHelp.FindAllStringSubmatch(before.Stdout, -1)
-	if before.Code != 0 || len(flags) == 0 || after.Code != 0 {
-		t.Errorf("%s %s: exit code %d and %d flags, now exit code %d", filepath.Base(now), strings.Join(args, " "), before.Code,
-			len(flags), after.Code)
+	text := strings.Join(append([]string{filepath.Base(program)}, command...), " ") + ":"
+	help := cluster.Run(t, program, append(slices.Clone(command), "--help"), time.Minute)
+	flags := flagInHelp.FindAllStringSubmatch(help.Stdout, -1)
+	if help.Code != 0 || len(flags) == 0 {
+		t.Fatalf("%s --help exits with code %d, and has %d flags", text, help.Code, len(flags))
 	}
 	for _, flag := range flags {
-		if !slices.ContainsFunc(flagInHelp.FindAllStringSubmatch(after.Stdout, -1), func(m []string) bool { return m[1] == flag[1] }) {
-			t.Errorf("%s %s: %s is gone", filepath.Base(now), strings.Join(command, " "), flag[1])
-		}
+		text += " " + flag[1]
 	}
-	for _, sub := range commandInHelp.FindAllStringSubmatch(before.Stdout, -1) {
+	text += "\n"
+	for _, sub := range commandInHelp.FindAllStringSubmatch(help.Stdout, -1) {
 		if name := sub[1]; name != "help" && name != "completion" {
-			compareHelp(t, old, now, append(slices.Clone(command), name)...)
+			text += flagsInHelp(t, program, append(slices.Clone(command), name)...)
 		}
 	}
+	return text
 }
 
 // TestReleasedConfiguration starts today's program with a configuration file that has every key of the first release.
@@ -124,7 +168,7 @@ func TestReleasedConfiguration(t *testing.T) {
 	onlyQuorumKV(t)
 	c := cluster.New(t, cluster.Config{Nodes: 1})
 	n := c.Nodes[0]
-	text, err := os.ReadFile(filepath.Join(releasedDirs, firstRelease+".yaml"))
+	text, err := os.ReadFile(filepath.Join(releasedDirs, "80772fc.yaml"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,37 +191,28 @@ func TestReleasedConfiguration(t *testing.T) {
 // TestReleasedMetrics: every series that dashboards found is still there under its name, with at least the labels it had.
 func TestReleasedMetrics(t *testing.T) {
 	t.Parallel()
-	old := released(t)
-	labels := func(p cluster.Program) map[string][]string {
-		c := cluster.Start(t, cluster.Config{Nodes: 1, Program: p})
-		putMany(t, c, 10)
-		text, err := c.Nodes[0].Get("/metrics")
-		if err != nil {
-			t.Fatal(err)
-		}
-		found := map[string][]string{}
-		for line := range strings.Lines(text) {
-			if name := seriesName.FindString(line); name != "" {
-				found[name] = nil
-				for _, label := range labelName.FindAllStringSubmatch(line, -1) {
-					found[name] = append(found[name], label[1])
-				}
+	onlyQuorumKV(t)
+	expectReleasedWords(t, "metrics.txt", metricLabels(t, cluster.QuorumKV(t)))
+}
+
+// metricLabels returns a line with the labels of each series that a server exports.
+func metricLabels(t *testing.T, server cluster.Program) string {
+	c := cluster.Start(t, cluster.Config{Nodes: 1, Program: server})
+	putMany(t, c, 10)
+	text, err := c.Nodes[0].Get("/metrics")
+	testkit.Must(t, err)
+	var lines []string
+	for line := range strings.Lines(text) {
+		if series := seriesName.FindString(line); series != "" {
+			series += ":"
+			for _, label := range labelName.FindAllStringSubmatch(line, -1) {
+				series += " " + label[1]
 			}
-		}
-		return found
-	}
-	now := labels(cluster.QuorumKV(t))
-	for name, had := range labels(old.Server) {
-		has, there := now[name]
-		if !there {
-			t.Errorf("%s is gone", name)
-		}
-		for _, label := range had {
-			if there && !slices.Contains(has, label) {
-				t.Errorf("%s has no label %s any more", name, label)
-			}
+			lines = append(lines, series+"\n")
 		}
 	}
+	slices.Sort(lines)
+	return strings.Join(slices.Compact(lines), "")
 }
 
 var (

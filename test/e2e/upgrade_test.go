@@ -13,23 +13,10 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/workload"
 )
 
-// firstRelease is the commit from which on programs and data directories go on working.
-const firstRelease = "80772fc"
-
 func previousRelease(t *testing.T) cluster.Release {
 	t.Helper()
-	return releasedAt(t, cluster.PreviousRelease)
-}
-
-func released(t *testing.T) cluster.Release {
-	t.Helper()
-	return releasedAt(t, firstRelease)
-}
-
-func releasedAt(t *testing.T, commit string) cluster.Release {
-	t.Helper()
 	onlyQuorumKV(t)
-	r, err := cluster.Released(commit)
+	r, err := cluster.Released(cluster.PreviousRelease)
 	if errors.Is(err, cluster.ErrNoHistory) {
 		t.Skipf("%v: that release cannot be built", err)
 	}
