@@ -14,12 +14,10 @@ import (
 
 // btrfs repairs a file from its mirror only if it has checksums, which "chattr +C" disables. 0.5.0 set that attribute on its state files.
 func TestFilesOnBtrfsHaveChecksums(t *testing.T) {
-	old, err := cluster.Released("6487ac05")
-	testkit.Must(t, err)
 	m := newMember(t)
 	mountKind(t, "btrfs", m.Dir, 600*mib)
 	t.Cleanup(m.End)
-	m.Use(old.Server)
+	m.Use(previousRelease(t))
 	m.Restart()
 	m.write()
 	m.Stop()

@@ -22,8 +22,6 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/hosts"
 )
 
-const latestRelease = "7115c3f4"
-
 // shape describes the keys that fill a volume. The length of each key and value is drawn between half of the limit and the limit.
 type shape struct {
 	keyBytes, valueBytes int
@@ -68,7 +66,7 @@ func TestManualEndsAFullDisk(t *testing.T) {
 				m.Restart()
 				o.keys = m.fill(s, rng)
 				o.followManual(s.prefixes)
-				o.expectKeysIn(cluster.QuorumKV(t), released(t))
+				o.expectKeysIn(cluster.QuorumKV(t), previousRelease(t))
 			})
 		}
 	}
@@ -107,42 +105,39 @@ func TestManualEndsFullDisksOfACluster(t *testing.T) {
 	s, o := drawShape("long-keys", rng), &operator{member: &member{t: t, cluster: c}}
 	o.keys = o.fill(s, rng)
 	c.AwaitEqual()
-	free := func(n *cluster.Node) uint64 {
-		var st syscall.Statfs_t
-		testkit.Must(t, syscall.Statfs(n.Dir, &st))
-		return st.Bavail
-	}
-	slices.SortFunc(c.Nodes, func(a, b *cluster.Node) int { return cmp.Compare(free(a), free(b)) })
+	slices.SortFunc(c.Nodes, func(a, b *cluster.Node) int { return cmp.Compare(freeBytes(t, a.Dir), freeBytes(t, b.Dir)) })
 	o.Node = c.Nodes[0]
 	o.followManual(s.prefixes)
 	c.AwaitEqual()
 	o.expectKeysIn(cluster.QuorumKV(t))
 }
 
-// The latest release has accepted a delete of all keys that it has no space to commit.
+// The WAL has a delete of all keys that the member has no space to commit. Releases up to 0.4.0 accepted such a delete. This build accepts
+// it only while the volume has more space.
 func TestManualEndsADeleteThatDoesNotFit(t *testing.T) {
 	m := newMember(t)
-	hosts.MountExt4(t, m.Dir, 320*mib)
+	volume := hosts.MountExt4(t, m.Dir, 1024*mib)
 	t.Cleanup(m.End)
-	m.Unset("--disk-ballast-bytes")
-	m.Use(released(t))
+	volume.Fill(310 * mib)
+	m.Set(fmt.Sprint("--disk-ballast-bytes=", 20*mib))
 	m.Restart()
 	o := &operator{member: m}
 	o.keys = m.fill(shape{keyBytes: 400, valueBytes: 20, prefixes: []string{"a/"}}, testkit.Rand(t))
-	testkit.Must(t, o.delete("a/", "a0"))
-	m.await("the state file will be committed when space is available")
-	m.Kill()
-	m.Use(cluster.QuorumKV(t))
+	free := freeBytes(t, m.Dir)
+	volume.Reset()
+	m.keepInWALOnly(func() { testkit.Must(t, o.delete("a/", "a0")) })
+	volume.Fill(free)
 	m.Restart()
+	m.await("the state file will be committed when space is available")
 	m.quorumctl("--endpoints", m.ClientURL(), "compaction", fmt.Sprint(m.cluster.Revision(0))) // with --physical, it would time out
 	o.followManual(nil)
 	o.expectKeysIn(cluster.QuorumKV(t))
 }
 
-func released(t *testing.T) cluster.Program {
-	old, err := cluster.Released(latestRelease)
-	testkit.Must(t, err)
-	return old.Server
+func freeBytes(t *testing.T, dir string) int64 {
+	var st syscall.Statfs_t
+	testkit.Must(t, syscall.Statfs(dir, &st))
+	return int64(st.Bavail) * int64(st.Bsize)
 }
 
 // fill writes as fast as it can until the member rejects puts, and then ends the lease if it is to expire. It returns the number of keys.

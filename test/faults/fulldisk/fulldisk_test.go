@@ -36,19 +36,30 @@ type member struct {
 	cluster *cluster.Cluster
 	blobs   int              // acknowledged writes
 	lease   clientv3.LeaseID // of the keys that fill the volume, if any
+	zeros   bool             // the values of the blobs are zeros, which keeps a fixture small
 }
 
-func newMember(t *testing.T) *member {
+func newMember(t *testing.T) *member { return newMemberWith(t, cluster.Config{Nodes: 1}) }
+
+func newMemberWith(t *testing.T, cfg cluster.Config) *member {
 	testkit.SkipIfShort(t, "takes minutes")
 	hosts.Require(t)
-	c := cluster.New(t, cluster.Config{Nodes: 1})
+	c := cluster.New(t, cfg)
 	return &member{Node: c.Nodes[0], t: t, cluster: c}
 }
 
-// blob returns a key and its incompressible value.
-func blob(i int) (key, value string) {
+func previousRelease(t *testing.T) cluster.Program {
+	old, err := cluster.Released(cluster.PreviousRelease)
+	testkit.Must(t, err)
+	return old.Server
+}
+
+// blob returns a key and its value, which is incompressible by default.
+func (m *member) blob(i int) (key, value string) {
 	b := make([]byte, 25_000)
-	_, _ = rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)}).Read(b)
+	if !m.zeros {
+		_, _ = rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)}).Read(b)
+	}
 	return fmt.Sprintf("blob/%05d", i), string(b)
 }
 
@@ -56,7 +67,7 @@ func blob(i int) (key, value string) {
 func (m *member) write() {
 	ctx, cancel := context.WithTimeout(m.t.Context(), timeout)
 	defer cancel()
-	_, err := m.cluster.Client(0).Txn(ctx).Then(clientv3.OpPut("head", fmt.Sprint(m.blobs)), clientv3.OpPut(blob(m.blobs))).Commit()
+	_, err := m.cluster.Client(0).Txn(ctx).Then(clientv3.OpPut("head", fmt.Sprint(m.blobs)), clientv3.OpPut(m.blob(m.blobs))).Commit()
 	testkit.Must(m.t, err)
 	m.blobs++
 }
@@ -82,7 +93,7 @@ func (m *member) expectBlobs(count int) {
 	ctx, cancel := context.WithTimeout(m.t.Context(), timeout)
 	defer cancel()
 	for i := range count {
-		key, value := blob(i)
+		key, value := m.blob(i)
 		r, err := m.cluster.Client(0).Get(ctx, key)
 		if err != nil || len(r.Kvs) != 1 || string(r.Kvs[0].Value) != value {
 			m.t.Fatalf("%s of %d is missing or differs: %v", key, count, err)
@@ -93,7 +104,7 @@ func (m *member) expectBlobs(count int) {
 // expectRescue reads the last acknowledged write, and finds all of them in a restored snapshot.
 func (m *member) expectRescue() {
 	m.t.Helper()
-	key, value := blob(m.blobs - 1)
+	key, value := m.blob(m.blobs - 1)
 	if !strings.Contains(m.quorumctl("--endpoints", m.ClientURL(), "--command-timeout=1m", "get", "--consistency", "s", key), value) {
 		m.t.Fatalf("a serializable read lacks %s", key)
 	}
@@ -101,23 +112,21 @@ func (m *member) expectRescue() {
 	m.quorumctl("--endpoints", m.ClientURL(), "snapshot", "save", file)
 	m.quorumctl("snapshot", "restore", file, "--data-dir", restored.Dir, "--name", restored.Name,
 		"--initial-cluster", restored.Name+"="+restored.PeerURL(), "--initial-advertise-peer-urls", restored.PeerURL())
+	restored.zeros = m.zeros
 	restored.Restart()
 	restored.expectBlobs(m.blobs)
 	restored.Stop()
 }
 
-// writeToWALOnly leaves a killed member whose state file lacks all the writes. A long --backend-batch-interval is not enough for that,
-// because a member also flushes when it has gathered enough changes.
-func (m *member) writeToWALOnly(writes int) {
-	m.Restart()
+// keepInWALOnly takes a running member, and leaves a killed one whose state file lacks the changes. A long --backend-batch-interval is not
+// enough for that, because a member also flushes when it has gathered enough changes.
+func (m *member) keepInWALOnly(change func()) {
 	m.Stop()
 	file := filepath.Join(m.Dir, "state", "0000000000000001", "db")
 	before, err := os.ReadFile(file)
 	testkit.Must(m.t, err)
 	m.Restart()
-	for range writes {
-		m.write()
-	}
+	change()
 	m.Kill()
 	testkit.Must(m.t, os.WriteFile(file, before, 0o600))
 }
@@ -168,7 +177,12 @@ func TestNoFreeSpace(t *testing.T) {
 			hosts.MountVolume(t, m.Dir, 320*mib, "mkfs."+kind, "-q")
 			t.Cleanup(m.End)
 			m.Set("--disk-ballast-bytes=-1", "--backend-batch-interval=1h")
-			m.writeToWALOnly(100)
+			m.Restart()
+			m.keepInWALOnly(func() {
+				for range 100 {
+					m.write()
+				}
+			})
 			filler, err := os.Create(filepath.Join(m.Dir, ".filler"))
 			testkit.Must(t, err)
 			defer filler.Close()
@@ -209,47 +223,24 @@ func TestStartOnFullBtrfs(t *testing.T) {
 	m.expectBlobs(m.blobs)
 }
 
-// An upgrade ends the state in which one compaction has filled the volume.
+// One compaction of release 0.3.0 has filled the volume, and that release fails at every start. An upgrade ends this state.
 func TestWedgedByAnEarlierRelease(t *testing.T) {
-	m := newMember(t)
-	old, err := cluster.Released("f55bf04e")
-	testkit.Must(t, err)
+	m := newMemberWith(t, cluster.Config{Nodes: 1, Movable: true, Flags: []string{"--disk-ballast-bytes=16777216"}})
+	m.blobs, m.zeros = 4000, true
 	volume := hosts.MountExt4(t, m.Dir, 768*mib)
 	t.Cleanup(m.End)
-	m.Set("--disk-ballast-bytes=16777216")
-	m.Use(old.Server)
-	m.Restart()
-	for range 8000 {
-		m.write()
+	const fixture = "../../e2e/testdata/released/states/full-disk-f55bf04e/cluster.tar.gz"
+	if r := cluster.Run(t, "tar", []string{"-xzf", fixture, "-C", filepath.Dir(m.Dir)}, timeout); r.Code != 0 {
+		t.Fatal(r.Stderr)
 	}
-	m.Stop() // the next start removes the spare WAL segments
-	m.Restart()
-	volume.Fill(60 * mib)
-	m.quorumctl("--endpoints", m.ClientURL(), "compaction", fmt.Sprint(m.cluster.Revision(0)))
-	m.await("disk is full")
-	m.Kill()
-	// A start can still use a preallocated segment.
-	for starts := 0; ; starts++ {
-		volume.Fill(0)
-		m.Start()
-		if _, ready := m.AwaitLog("ready to serve", timeout); !ready {
-			break
-		}
-		if m.Kill(); starts == 5 {
-			t.Fatal("the earlier release is not wedged")
-		}
-	}
-	if output := strings.Join(m.AwaitExit(time.Now(), timeout).Output, "\n"); !strings.Contains(output, "no space left") {
-		t.Fatalf("the earlier release has failed for another reason:\n%s", output)
-	}
-
-	m.Use(cluster.QuorumKV(t))
+	shell(t, m.Dir, "sync -f .")
+	volume.Fill(0)
 	m.Restart()
 	m.expectBlobs(m.blobs)
 	m.expectRescue()
 
 	volume.Reset()
-	for _, program := range []cluster.Program{old.Server, cluster.QuorumKV(t)} { // a rollback and a second upgrade
+	for _, program := range []cluster.Program{previousRelease(t), cluster.QuorumKV(t)} { // a rollback and a second upgrade
 		m.Kill()
 		m.quorumctl("check", "files", m.Dir)
 		m.Use(program)

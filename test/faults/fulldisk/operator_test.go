@@ -71,7 +71,7 @@ func (o *operator) acceptsWrites() bool {
 			continue
 		}
 		for ; o.blobs < 40 && err == nil; o.blobs++ {
-			if _, err = o.cluster.Client(0).Do(o.context(), clientv3.OpPut(blob(o.blobs))); err != nil {
+			if _, err = o.cluster.Client(0).Do(o.context(), clientv3.OpPut(o.blob(o.blobs))); err != nil {
 				break
 			}
 			o.keys++

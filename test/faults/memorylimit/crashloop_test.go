@@ -3,8 +3,9 @@ package memorylimit
 import (
 	"bytes"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,46 +13,37 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/quorumkv/quorumkv/internal/dev/skew"
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
-const (
-	loopingRelease = "f55bf04e"
-	crashLoopLimit = 256 << 20
-)
+const crashLoopLimit = 256 << 20
 
-// crashLoop is a load that kills loopingRelease, and kills it again at each start. The cluster has one member, so no peer can help.
+// crashLoop is a data directory on which release 0.3.0 runs out of memory at each start. The cluster has one member, so no peer can help.
+// test/e2e/testdata/released/README.md describes the loads that led there.
 type crashLoop struct {
 	name string
-	// load returns a check that every acknowledged write is there.
-	load func(*session) (check func(*session))
+	// check looks for the writes that the fixture's file acknowledged.txt describes.
+	check func(s *session, acknowledged []int)
 	// mayNeedMemory says that the release can write a single Raft entry that does not fit. The server log must then name a limit that does.
 	mayNeedMemory bool
 }
 
 var crashLoops = []crashLoop{
-	{name: "crash-loop-grants", load: grantUntilKilled},
-	{name: "crash-loop-compaction", load: compactUntilKilled},
-	{name: "crash-loop-ignore-value", load: touchUntilKilled, mayNeedMemory: true},
+	{name: "crash-loop-grants", check: checkGrants},
+	{name: "crash-loop-compaction", check: checkCompacted},
+	{name: "crash-loop-ignore-value", check: checkTouched, mayNeedMemory: true},
 }
 
 var neededLimit = regexp.MustCompile(`raise the memory limit to (\d+) MiB`)
 
 func (l crashLoop) run(t *testing.T, cgroups *cluster.Cgroups) {
-	release, err := cluster.Released(loopingRelease)
-	testkit.Must(t, err)
-	c := cluster.New(t, cluster.Config{Nodes: 1, Program: release.Server, Flags: []string{"--disk-ballast-bytes=-1"}})
+	c := cluster.New(t, cluster.Config{Nodes: 1, Movable: true, Program: cluster.QuorumKV(t), Flags: []string{"--disk-ballast-bytes=-1"}})
 	member := c.Nodes[0]
 	member.MayExit()
-	group := cgroups.Limit(member, crashLoopLimit)
-	check := l.provoke(t, c)
-	if kills, err := group.OOMKills(); err != nil || kills < 2 {
-		t.Fatalf("the kernel killed release %s %d times, want 2: %v", loopingRelease, kills, err)
-	}
+	cgroups.Limit(member, crashLoopLimit)
+	acknowledged := l.unpack(t, member)
 
-	member.Use(cluster.QuorumKV(t))
 	for limit := int64(crashLoopLimit); ; {
 		member.Start()
 		if survivesReplay(t, c) {
@@ -73,27 +65,23 @@ func (l crashLoop) run(t *testing.T, cgroups *cluster.Cgroups) {
 	member.Kill()
 	cgroups.Limit(member, crashLoopLimit)
 	member.Restart()
-	check(newSession(t, c, &outcomes{}))
+	l.check(newSession(t, c, &outcomes{}), acknowledged)
 }
 
-// provoke leaves the release in a crash loop. Whether its replay fits depends on when it was killed, so that can take several attempts.
-func (l crashLoop) provoke(t *testing.T, c *cluster.Cluster) (check func(*session)) {
-	const attempts = 5
-	member := c.Nodes[0]
-	for range attempts {
-		c.StartAll()
-		check = l.load(newSession(t, c, &outcomes{}))
-		member.AwaitExit(time.Now(), hangTimeout)
-		member.Start()
-		if !survivesReplay(t, c) {
-			return check
-		}
-		t.Logf("release %s has survived its replay; starting again", loopingRelease)
-		member.Kill()
-		member.Wipe()
+// unpack gives the member the data directory of the fixture, and returns the numbers in acknowledged.txt.
+func (l crashLoop) unpack(t *testing.T, member *cluster.Node) (acknowledged []int) {
+	dir := "../../e2e/testdata/released/states/" + l.name + "-f55bf04e"
+	if r := cluster.Run(t, "tar", []string{"-xzf", dir + "/cluster.tar.gz", "-C", filepath.Dir(member.Dir)}, hangTimeout); r.Code != 0 {
+		t.Fatal(r.Stderr)
 	}
-	t.Fatalf("release %s has survived %d replays", loopingRelease, attempts)
-	return nil
+	text, err := os.ReadFile(dir + "/acknowledged.txt")
+	testkit.Must(t, err)
+	for word := range strings.FieldsSeq(string(text)) {
+		number, err := strconv.Atoi(word)
+		testkit.Must(t, err)
+		acknowledged = append(acknowledged, number)
+	}
+	return acknowledged
 }
 
 // survivesReplay waits until the only member has died, or has committed all its entries and compactions to its state file.
@@ -115,62 +103,32 @@ func survivesReplay(t *testing.T, c *cluster.Cluster) bool {
 	return false
 }
 
-func grantUntilKilled(s *session) func(*session) {
-	const clients, times, keyBytes = 100, 10, 6000
-	_, err := s.RoleAdd(s.ctx, &pb.AuthRoleAddRequest{Name: "role"})
+// checkGrants takes the number of each acknowledged grant.
+func checkGrants(s *session, grants []int) {
+	role, err := s.RoleGet(s.ctx, &pb.AuthRoleGetRequest{Role: "role"})
 	s.must(err)
-	granted := make([][]string, clients)
-	s.start(clients, func(i int, c client) {
-		for j := range times {
-			grant := grantRequest(i*times+j, keyBytes)
-			if _, err := c.RoleGrantPermission(s.ctx, grant); err == nil {
-				granted[i] = append(granted[i], string(grant.Perm.Key))
-			}
-		}
-	})()
-	return func(s *session) {
-		role, err := s.RoleGet(s.ctx, &pb.AuthRoleGetRequest{Role: "role"})
-		s.must(err)
-		stored := map[string]bool{}
-		for _, permission := range role.Perm {
-			stored[string(permission.Key)] = true
-		}
-		acknowledged := slices.Concat(granted...)
-		s.t.Logf("%d grants were acknowledged, and the role has %d", len(acknowledged), len(stored))
-		if slices.ContainsFunc(acknowledged, func(key string) bool { return !stored[key] }) {
-			s.t.Error("an acknowledged grant is lost")
+	stored := map[string]bool{}
+	for _, permission := range role.Perm {
+		stored[string(permission.Key)] = true
+	}
+	for _, number := range grants {
+		if !stored[string(grantRequest(number, 6000).Perm.Key)] {
+			s.t.Errorf("the acknowledged grant %d is lost", number)
 		}
 	}
 }
 
-// compactUntilKilled compacts small values that lie between large ones.
-func compactUntilKilled(s *session) func(*session) {
-	const keys, valueSize = 4500, 100_000
-	for i := range keys {
-		txn := puts(i, i+1, &pb.PutRequest{Value: skew.Bytes(valueSize, i, false)})
-		txn.Success = slices.Insert(txn.Success, 0, smallPut)
-		s.must(s.commit(s.ctx, txn))
-	}
-	_, err := s.Compact(s.ctx, &pb.CompactionRequest{Revision: s.revision(), Physical: true})
-	s.t.Logf("the compaction ended with: %v", err)
-	return func(s *session) {
-		for i := range keys {
-			s.must(s.checkKey(i, skew.Bytes(valueSize, i, false), 1))
-		}
+// checkCompacted takes the number of large values, between which the release has compacted small ones.
+func checkCompacted(s *session, keys []int) {
+	value := make([]byte, 100_000)
+	for i := range keys[0] {
+		s.must(s.checkKey(i, value, 1))
 	}
 }
 
-func touchUntilKilled(s *session) func(*session) {
-	const puts = 600
-	value := skew.Bytes(maxTxnBytes, 0, false)
-	s.write(0, 1, &pb.PutRequest{Value: value})
-	s.each(puts, func(client) error {
-		_, err := s.Put(s.ctx, &pb.PutRequest{Key: key(0), IgnoreValue: true}) // on one connection, which batches the requests
-		return err
-	})
-	acknowledged := s.outcome.results
-	s.t.Logf("%d puts were acknowledged", acknowledged)
-	return func(s *session) { s.must(s.checkKey(0, value, 1+int64(acknowledged))) }
+// checkTouched takes the number of acknowledged puts with ignore_value.
+func checkTouched(s *session, puts []int) {
+	s.must(s.checkKey(0, make([]byte, maxTxnBytes), 1+int64(puts[0])))
 }
 
 // checkKey returns an error unless key(i) has the value, and at least the version.

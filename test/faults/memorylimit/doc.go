@@ -11,8 +11,8 @@
 //
 //	make suite NAME=memory-limit CASE=drawn SEEDS=100..129
 //
-// In the cases crash-loop-NAME, an earlier release runs out of memory at every start, and this build must open its
-// directory with every acknowledged write.
+// In the cases crash-loop-NAME, a fixture has a data directory on which an earlier release runs out of memory at every start. This build must
+// open it with every acknowledged write.
 //
 // Each member runs in a cgroup with a limit of 512 MiB, no swap and no GOMEMLIMIT. The test creates these cgroups below its own, and removes
 // them afterwards. With cgroup v1, it needs write access to its own memory cgroup. With cgroup v2, it must be alone in a delegated cgroup, as

@@ -11,9 +11,10 @@
 //
 //	CUTS=20          the most cuts for each scenario and file system
 //	CASE=moved/xfs   a pattern for the scenario, and optionally the file system
-//	COMMIT=0fd1b59c  test the programs of an earlier commit
+//	COMMIT=6487ac05  test the programs of an earlier commit
 //
-// "make suite NAME=power-loss-quick" runs each scenario on one random file system, with few cuts, and omits what needs further builds.
+// "make suite NAME=power-loss QUICK=true" runs each scenario on one random file system, with few cuts, and omits what needs further
+// builds.
 //
 // A seed determines the sample and the torn writes, but not the timing of the recording. A file system's journal can hide a missing sync
 // of a directory, which only the simulator finds. Real disks are not tested.

@@ -14,14 +14,13 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/powercut"
 )
 
-// The test runs as root, so it is given the programs and builds nothing.
+// The test runs as root, so its suite builds the programs beforehand.
 var (
-	cuts         = flag.Int("cuts", 20, "the most cuts for each scenario and file system")
-	quick        = flag.Bool("quick", false, "run each scenario on one random file system")
-	released     = flag.String("released", "", "the server of commit 0fd1b59c")
-	uncompressed = flag.String("uncompressed", "", "a server that predates compression")
-	unsynced     = flag.String("unsynced", "", "a server that does not sync its WAL")
-	arm64        = flag.String("arm64", "", "a server for arm64")
+	cuts          = flag.Int("cuts", 20, "the most cuts for each scenario and file system")
+	quick         = flag.Bool("quick", false, "run each scenario on one random file system")
+	unsynced      = flag.String("unsynced", "", "a server that does not sync its WAL")
+	unsyncedFiles = flag.String("unsynced-files", "", "a server that syncs neither copied files nor its configuration")
+	arm64         = flag.String("arm64", "", "a server for arm64")
 )
 
 func TestMain(m *testing.M) {
@@ -106,6 +105,12 @@ func program(t *testing.T, path string) cluster.Program {
 	return cluster.Program{Name: "quorumkv", Path: path}
 }
 
+func previousRelease(t *testing.T) cluster.Program {
+	old, err := cluster.Released(cluster.PreviousRelease)
+	testkit.Must(t, err)
+	return old.Server
+}
+
 func TestPowerLoss(t *testing.T) {
 	requireEnabled(t)
 	var passed atomic.Int64
@@ -150,14 +155,11 @@ func TestControls(t *testing.T) {
 	}{
 		"ignored-flushes":        {cluster.QuorumKV(t).Path, ignoredFlushes, "acknowledged writes are lost"},
 		"unsynced-wal":           {*unsynced, onlyInWAL, "acknowledged writes are lost"},
-		"released-copied":        {*released, copiedRestore, " is lost"}, // the identity or the state file
-		"released-moved":         {*released, movedDirectory, "identity is lost"},
-		"released-local-cluster": {*released, localCluster, "cluster.json is corrupt"},
+		"unsynced-copied":        {*unsyncedFiles, copiedRestore, " is lost"}, // the identity or the state file
+		"unsynced-moved":         {*unsyncedFiles, movedDirectory, "identity is lost"},
+		"unsynced-local-cluster": {*unsyncedFiles, localCluster, "cluster.json is corrupt"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if *quick && strings.HasPrefix(name, "released") {
-				t.Skip("on a busy machine, the kernel's writeback can hide this fault")
-			}
 			r := newRig(t, program(t, control.server), "ext4", 1)
 			control.record(r)
 			err := r.replay(10)

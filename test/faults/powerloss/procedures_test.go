@@ -106,12 +106,9 @@ func changeAddress(r *rig) {
 	r.resume()
 }
 
-func upgrade(r *rig) { r.changeVersion(program(r.t, *released), r.Program) }
+func upgrade(r *rig) { r.changeVersion(previousRelease(r.t), r.Program) }
 
-func rollback(r *rig) {
-	r.changeVersion(r.Program, program(r.t, *released))
-	r.rolledBack = true
-}
+func rollback(r *rig) { r.changeVersion(r.Program, previousRelease(r.t)) }
 
 func (r *rig) changeVersion(from, to cluster.Program) {
 	r.use(from)
@@ -129,7 +126,8 @@ func (r *rig) changeVersion(from, to cluster.Program) {
 // enableCompression cuts the power while the members raise the format of their files.
 func enableCompression(r *rig) {
 	ctl := "quorumctl --command-timeout 1m --endpoints " + r.Nodes[0].ClientURL()
-	r.changeVersion(program(r.t, *uncompressed), r.Program)
+	r.start("--initial-compression=false")
+	r.put(30)
 	before := r.sh("%s compression status", ctl)
 	r.begin()
 	r.sh("%s compression enable", ctl)

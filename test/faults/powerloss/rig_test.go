@@ -28,7 +28,6 @@ type rig struct {
 	fileSystem string
 	disks      []*powercut.Disk
 	began      time.Time
-	rolledBack bool // the members run the released server
 
 	// A scenario may replace moments, which returns the candidates for a cut, and check, which runs after each cut.
 	moments func([]powercut.Recording) []time.Time
@@ -115,10 +114,6 @@ func (r *rig) checkMembers(cut time.Time) error {
 		if checkLog(n) == nil && strings.Contains(serverLog(n), tornWrite) { // the next start must not take it for corruption
 			r.torn++
 			n.Kill()
-			if r.rolledBack { // 0fd1b59c has that fault
-				n.Use(r.Program)
-				defer n.Use(program(r.t, *released))
-			}
 			n.Restart()
 		}
 		if err := checkLog(n); err != nil {

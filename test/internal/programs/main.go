@@ -39,13 +39,17 @@ var builders = map[string]func(cluster.T) string{
 	"kubectl":        func(t cluster.T) string { return cluster.Kubernetes(t, "kubectl") },
 	"kubeadm":        func(t cluster.T) string { return cluster.Kubernetes(t, "kubeadm") },
 	"unsynced-wal":   func(cluster.T) string { return serverWithBug("ack-before-fsync") },
+	"unsynced-files": func(cluster.T) string { return serverWithBug("copied-files-not-synced", unsyncedConfiguration) },
 }
 
-// serverWithBug builds the server with a planted bug, in the user's cache directory.
-func serverWithBug(name string) string {
+// unsyncedConfiguration is no planted bug, because only a power cut detects it.
+var unsyncedConfiguration = planted.Edit{File: "internal/sys/atomicfile/atomicfile.go", Old: "\t\terr = temp.Sync()\n"}
+
+// serverWithBug builds the server with a planted bug and further edits, in the user's cache directory.
+func serverWithBug(name string, edits ...planted.Edit) string {
 	tree := must(planted.FindTree())
 	bug := must(planted.Find(must(tree.Bugs()), name))
-	return must(tree.Build(filepath.Join(must(os.UserCacheDir()), "quorumkv-test", name), planted.Server, bug.Edits))
+	return must(tree.Build(filepath.Join(must(os.UserCacheDir()), "quorumkv-test", name), planted.Server, append(edits, bug.Edits...)))
 }
 
 func must[T any](value T, err error) T {
