@@ -110,7 +110,7 @@ func addTenant(t *testing.T, c *cluster.Cluster, name string) clientv3.LeaseID {
 	return lease.ID
 }
 
-// describe returns a line for each key, lease and user of a cluster.
+// describe returns a line for each key, lease, user and role of a cluster. The fixtures of the releases have these lines, so keep their form.
 func describe(t *testing.T, c *cluster.Cluster) (lines []string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -136,6 +136,20 @@ func describe(t *testing.T, c *cluster.Cluster) (lines []string) {
 		must(t, err)
 		lines = append(lines, fmt.Sprintf("user %s roles %v", name, user.Roles))
 	}
+	roles, err := client.RoleList(ctx)
+	must(t, err)
+	for _, name := range roles.Roles {
+		role, err := client.RoleGet(ctx, name)
+		must(t, err)
+		line := "role " + name
+		for _, p := range role.Perm {
+			line += fmt.Sprintf(" %v %q..%q", p.PermType, p.Key, p.RangeEnd)
+		}
+		lines = append(lines, line)
+	}
+	auth, err := client.AuthStatus(ctx)
+	must(t, err)
+	lines = append(lines, fmt.Sprint("authentication ", auth.Enabled))
 	slices.Sort(lines)
 	return lines
 }

@@ -86,7 +86,12 @@ func (h host) status(url string, flags ...string) (s backupStatus, code int) {
 // awaitComplete waits until the backup has everything that was written before the call, and returns the time up to which it is complete.
 func (h host) awaitComplete(url string) time.Time {
 	h.t.Helper()
-	for start := time.Now(); time.Since(start) < bucketTimeout; time.Sleep(500 * time.Millisecond) {
+	return h.awaitCompleteAt(url, time.Now())
+}
+
+func (h host) awaitCompleteAt(url string, start time.Time) time.Time {
+	h.t.Helper()
+	for ; time.Since(start) < bucketTimeout; time.Sleep(500 * time.Millisecond) {
 		if s, _ := h.status(url, "--quick"); len(s.Clusters) == 1 && s.Clusters[0].Until.After(start) {
 			return s.Clusters[0].Until
 		}
