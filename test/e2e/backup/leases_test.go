@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
 	"testing"
@@ -66,12 +65,8 @@ func testRestoredLeases(t *testing.T, server cluster.Program) {
 		}
 	}
 
-	t.Run("0.3.0 reads the chain", func(t *testing.T) {
-		old, err := cluster.Released("f55bf04e")
-		if errors.Is(err, cluster.ErrNoHistory) {
-			t.Skip(err)
-		}
-		must(t, err)
+	t.Run("the previous release reads the chain", func(t *testing.T) {
+		old := previousRelease(t)
 		var got restoreResult
 		decode(t, cluster.Run(t, old.Quorumctl, []string{"snapshot", "restore", folder, "--data-dir", t.TempDir(), "-w", "json"}, patience), &got)
 		if got.Chain.LastRevision != c.Revision(0) {

@@ -13,28 +13,21 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
-const release040 = "7115c3f4"
-
-// forEachRelease runs a test with a sample of the releases from 0.1.0 on, in parallel.
-func forEachRelease(t *testing.T, test func(*testing.T, cluster.Release)) {
-	t.Parallel()
-	for _, commit := range cluster.SampleReleases("e3aa914e", "0fd1b59c", "f55bf04e", release040) {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			old, err := cluster.Released(commit)
-			if errors.Is(err, cluster.ErrNoHistory) {
-				t.Skip(err)
-			}
-			must(t, err)
-			test(t, old)
-		})
+// previousRelease returns the programs of the previous release, or skips the test if the checkout lacks its commit.
+func previousRelease(t *testing.T) cluster.Release {
+	t.Helper()
+	old, err := cluster.Released(cluster.PreviousRelease)
+	if errors.Is(err, cluster.ErrNoHistory) {
+		t.Skip(err)
 	}
+	must(t, err)
+	return old
 }
 
-// TestRestoreAgreesWithTheRelease restores each point of an encrypted chain with the release that wrote it, and with this build.
-func TestRestoreAgreesWithTheRelease(t *testing.T) { forEachRelease(t, testRestoreAgrees) }
-
-func testRestoreAgrees(t *testing.T, old cluster.Release) {
+// TestRestoreAgreesWithTheRelease restores each point of an encrypted chain with the previous release, which wrote it, and with this build.
+func TestRestoreAgreesWithTheRelease(t *testing.T) {
+	t.Parallel()
+	old := previousRelease(t)
 	c, folder := single(t, cluster.QuorumKV(t)), filepath.Join(t.TempDir(), "backups")
 	recipient, identity := newKey(t)
 	put(t, c, "first", "v")

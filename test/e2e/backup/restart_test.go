@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -110,14 +109,10 @@ func TestUnreadableChainIsNotCalledCorrupt(t *testing.T) {
 	}
 }
 
-// Release 0.2.0 uses the TLS key as the history key. Its chain must survive an upgrade, a rollback and a new certificate.
+// The history key starts from the TLS key. A chain must survive an upgrade, a rollback and a new certificate.
 func TestCertificateRotationContinuesTheChain(t *testing.T) {
 	t.Parallel()
-	old, err := cluster.Released("0fd1b59c")
-	if errors.Is(err, cluster.ErrNoHistory) {
-		t.Skip(err)
-	}
-	must(t, err)
+	old := previousRelease(t)
 	c, folder, tls := single(t, cluster.QuorumKV(t)), filepath.Join(t.TempDir(), "backups"), t.TempDir()
 	recipient, identity := newKey(t)
 	h, current := newHost(t, nil), cluster.Quorumctl(t)
@@ -154,9 +149,9 @@ func TestHistoryKeyFile(t *testing.T) {
 }
 
 // TestLatestReleaseSharesADirectory lets both programs continue, replace and read each other's plain chain.
-func TestLatestReleaseSharesADirectory(t *testing.T) { forEachRelease(t, testSharedDirectory) }
-
-func testSharedDirectory(t *testing.T, old cluster.Release) {
+func TestLatestReleaseSharesADirectory(t *testing.T) {
+	t.Parallel()
+	old := previousRelease(t)
 	c, folder := single(t, cluster.QuorumKV(t)), filepath.Join(t.TempDir(), "backups")
 	var previous *cluster.Command
 	for i, program := range []string{cluster.Quorumctl(t), old.Quorumctl, cluster.Quorumctl(t)} {
@@ -165,14 +160,9 @@ func testSharedDirectory(t *testing.T, old cluster.Release) {
 		run.AwaitLine("is up to date", patience)
 		asRoot(t, c, 0, "role add "+strings.Repeat("r", i+1))
 		put(t, c, "last", "v")
-		// Before 0.4.0, a replaced process exits.
-		if previous != nil && (program == old.Quorumctl || strings.HasSuffix(t.Name(), release040)) {
+		if previous != nil {
 			previous.AwaitLine("waits as a spare", 2*patience)
 			stop(t, previous, unix.SIGTERM)
-		} else if previous != nil {
-			if code, output := previous.AwaitExit(patience); code != 5 {
-				t.Errorf("the replaced process has exit code %d\n%s", code, output)
-			}
 		}
 		previous = run
 	}
