@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -22,16 +21,6 @@ var ErrNoHistory = errors.New("the git history here has no commit")
 type Release struct {
 	Server    Program
 	Quorumctl string
-}
-
-var allReleases = flag.Bool("all-releases", false, "test with every earlier release, and not only the oldest and the latest")
-
-// SampleReleases returns the first and the last of some commits, or all of them with the test flag -all-releases.
-func SampleReleases(commits ...string) []string {
-	if *allReleases {
-		return commits
-	}
-	return []string{commits[0], commits[len(commits)-1]}
 }
 
 // Released builds the programs of a commit with the dependencies that they had. They stay in the user's cache directory.
