@@ -92,7 +92,7 @@ func TestReleasedBackupsWithUsers(t *testing.T) {
 }
 
 // TestReleasedRestoredDirectory: a cluster that an earlier build has restored keeps working, and a restore of it starts above all its
-// revisions. Those of c4c9b72 have 16 digits.
+// revisions. The revisions of c4c9b72 have 16 digits.
 func TestReleasedRestoredDirectory(t *testing.T) {
 	forAuthFixtures(t, func(t *testing.T, dir string) {
 		c := newAuthCluster(t, cluster.Program{})
