@@ -14,7 +14,7 @@ import (
 // different portions, end in the same state.
 func TestReplicasAgree(t *testing.T) {
 	rng := testkit.Rand(t)
-	for range 20 {
+	for range testkit.Size(5, 20) {
 		entries := (&generator{Rand: rng}).history(400)
 		lazy := newRig(t, RequestID{})
 		lazy.replay(entries)

@@ -25,6 +25,7 @@ const apiModule = "go.etcd.io/etcd/api/v3"
 // A program that embeds a member can choose a newer version of etcd's API. A field that this version adds is not an unknown field to the
 // protobuf library, so the test builds testdata/newerapi against a copy of the API in which PutRequest has one more field.
 func TestPutKeepsAFieldOfANewerAPI(t *testing.T) {
+	testkit.SkipIfShort(t, "compiles a changed copy of etcd's API")
 	dir := t.TempDir()
 	api, modfile := filepath.Join(dir, "api"), filepath.Join(dir, "go.mod")
 	testkit.Must(t, os.CopyFS(api, os.DirFS(runGo(t, "list", "-m", "-f", "{{.Dir}}", apiModule))))

@@ -14,7 +14,7 @@ import (
 // while the history is made, whichever order it is told in.
 func TestOrderIsExact(t *testing.T) {
 	broken, whole := 0, 0
-	for seed := range testkit.FixedSeeds(t, 20_000) {
+	for seed := range testkit.FixedSeeds(t, testkit.Size(4_000, 20_000)) {
 		rng := rand.New(rand.NewPCG(seed, 22))
 		h := &history.History{Prefix: prefix, First: 5}
 		for id := range 1 + rng.IntN(6) {

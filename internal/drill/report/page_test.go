@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
 	"github.com/quorumkv/quorumkv/internal/drill/report"
 	"github.com/quorumkv/quorumkv/internal/drill/report/example"
@@ -135,7 +136,7 @@ func TestEverythingIsInsideItsPicture(t *testing.T) {
 
 // TestAnyReportIsDrawn: a report that makes no sense has a page nevertheless, whose pictures keep inside.
 func TestAnyReportIsDrawn(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range testkit.Size[uint64](20, 100) {
 		r := anyReport(rand.New(rand.NewPCG(seed, 2)))
 		ok := t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) { checkInside(t, html(t, r)) })
 		if !ok {
