@@ -391,6 +391,7 @@ func (noPeers) members() []apply.Member                                 { return
 func (noPeers) withEffectiveURLs(members []apply.Member) []apply.Member { return members }
 func (noPeers) connected(uint64) bool                                   { return false }
 func (noPeers) reachesQuorum() bool                                     { return true }
+func (noPeers) oldPeers() []string                                      { return nil }
 func (noPeers) redial(uint64) error                                     { return nil }
 func (noPeers) pingPadded(uint64) error                                 { return nil }
 func (noPeers) disk() (free, size uint64)                               { return 0, 0 }

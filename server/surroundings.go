@@ -25,6 +25,8 @@ func (s *Server) pingPadded(member uint64) error { return s.transport.PingPadded
 
 func (s *Server) redial(member uint64) error { return s.transport.Redial(member) }
 
+func (s *Server) oldPeers() []string { return s.transport.OldPeers() }
+
 func (s *Server) askAccount(ctx context.Context, member uint64, q *peerpb.TellRequest) (*peerpb.Account, error) {
 	return s.transport.AskAccount(ctx, member, q)
 }

@@ -29,10 +29,11 @@
 //	quorumkv-class         control, bulk or snapshot
 //	quorumkv-urls          where the sender can be reached: URLs with a space between them
 //	quorumkv-level         the highest level of the replicated state that the sender's build understands
+//	quorumkv-release       the sender's release; absent up to 0.5.0
 //
-// Earlier builds do not send the last two and ignore them: their level is 0. The receiver refuses what does not fit with
+// A peer that announces no release is pinged, and refused if it is older than 0.4.0 (release.go). The receiver refuses what does not fit with
 // FailedPrecondition and a text that names the difference, also a level below the one that the cluster has reached
-// ([Transport.RequireLevel]). Else it answers with its own incarnation, boot, log, urls and level. Both sides ask their node
+// ([Transport.RequireLevel]). Else it answers with its own incarnation, boot, log, urls, level and release. Both sides ask their node
 // whether that run may speak for the member (Config.Admit). A receiver whose node says no for good answers DataLoss, and the
 // sender's node hears of that (Config.Disowned). If the sender was removed from the cluster, the trailer says so:
 //

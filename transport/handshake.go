@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -31,6 +33,7 @@ const (
 	keyClass       = "quorumkv-class"
 	keyURLs        = "quorumkv-urls"
 	keyLevel       = "quorumkv-level"
+	keyRelease     = "quorumkv-release"
 
 	// keyRefusal comes with a permanent refusal that is a peerpb.Removed or ErrSuperseded.
 	keyRefusal        = "quorumkv-refusal"
@@ -50,6 +53,7 @@ type hello struct {
 	class             class
 	run               peerpb.Hello
 	urls              []address // where the sender says that it can be reached
+	announced         bool      // the sender has announced its release
 
 	lists  uint64  // Transport.lists before the node was asked about the sender
 	caller *Caller // the same handshake, for Config.Conflicts
@@ -79,6 +83,7 @@ func runMetadata(r peerpb.Hello, urls []address) metadata.MD {
 		keyIncarnation, hex.EncodeToString(r.Incarnation[:]),
 		keyBoot, runs,
 		keyLog, label(r.Term)+" "+last,
+		keyRelease, buildinfo.Release,
 	)
 	if r.Level > 0 {
 		md.Set(keyLevel, strconv.Itoa(r.Level))
@@ -180,12 +185,12 @@ func (t *Transport) accept(in grpc.ServerStream) (hello, error) {
 		return h, verdict(superseded{})
 	}
 	if err == nil {
-		h.caller = callerOf(h, md)
+		h.caller, h.announced = callerOf(h, md), announcesRelease(md)
 		t.reportCaller(h.caller)
 		err = t.check(h)
 	}
 	if err != nil {
-		return h, status.Error(codes.FailedPrecondition, err.Error())
+		return h, status.Error(codes.FailedPrecondition, reasonOf(err))
 	}
 	h.urls, h.lists = t.usable(h.urls, callerNear(ctx)), t.lists.Load()
 	err = t.cfg.Admit(ctx, h.from, h.run)
@@ -226,5 +231,5 @@ func (t *Transport) check(h hello) error {
 	case h.from == t.cfg.MemberID:
 		return fmt.Errorf("the sender has this member's own id %x", h.from)
 	}
-	return t.checkLevel(h.from, h.run.Level)
+	return cmp.Or(t.knownRefusal(h), t.checkLevel(h.from, h.run.Level))
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/certs/revocable"
+	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -73,6 +74,7 @@ func (n *Newcomer) Introduce(ctx context.Context, url string, ownURLs []string, 
 
 // Join asks the member at a URL to take this one in.
 func (n *Newcomer) Join(ctx context.Context, url string, q *peerpb.JoinRequest) error {
+	ctx = metadata.AppendToOutgoingContext(ctx, keyRelease, buildinfo.Release)
 	_, err := callURL(ctx, n.dialer, url, peerpb.PeerClient.Join, q)
 	return err
 }

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -33,14 +34,7 @@ func (s *service) Introduce(ctx context.Context, q *peerpb.IntroduceRequest) (*p
 	if s.t.cfg.Reception == nil {
 		return nil, errNoReception
 	}
-	select {
-	case s.t.introducing <- struct{}{}:
-	default:
-		return nil, status.Error(codes.ResourceExhausted, "too many members are joining: try again")
-	}
-	err := s.t.callBack(ctx, q)
-	<-s.t.introducing
-	if err != nil {
+	if err := s.t.limitCallbacks(func() error { return s.t.callBack(ctx, q) }); err != nil {
 		return nil, err
 	}
 	response, err := s.t.cfg.Reception.Introduce(ctx, q)
@@ -55,7 +49,11 @@ func (s *service) Join(ctx context.Context, q *peerpb.JoinRequest) (*peerpb.Join
 	if s.t.cfg.Reception == nil {
 		return nil, errNoReception
 	}
-	if _, err := parseOwnURLs(q.GetPeerUrls()); err != nil {
+	addresses, err := parseOwnURLs(q.GetPeerUrls())
+	if md, _ := metadata.FromIncomingContext(ctx); err == nil && !announcesRelease(md) {
+		err = s.t.limitCallbacks(func() error { return s.t.checkJoiner(ctx, addresses[0]) })
+	}
+	if err != nil {
 		return nil, err
 	}
 	return &peerpb.JoinResponse{}, s.t.cfg.Reception.Join(ctx, q)
@@ -66,6 +64,17 @@ func (s *service) Found(ctx context.Context, q *peerpb.FoundRequest) (*peerpb.Fo
 		return nil, errNoReception
 	}
 	return &peerpb.FoundResponse{}, s.t.cfg.Reception.Found(ctx, q)
+}
+
+// limitCallbacks runs a callback, unless maxIntroducing are running.
+func (t *Transport) limitCallbacks(callback func() error) error {
+	select {
+	case t.introducing <- struct{}{}:
+		defer func() { <-t.introducing }()
+		return callback()
+	default:
+		return status.Error(codes.ResourceExhausted, "too many members are joining: try again")
+	}
 }
 
 // callBack calls a newcomer at each of its URLs. InvalidArgument says that one of them is wrong.

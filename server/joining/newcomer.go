@@ -178,7 +178,9 @@ func (n *Newcomer) Enter(ctx context.Context, c Cluster, directory [16]byte) err
 
 func (n *Newcomer) introduce(ctx context.Context, places []place, replace bool) (known *peerpb.IntroduceResponse, err error) {
 	err = n.ask(ctx, places, func(ctx context.Context, url string) error {
-		known, err = n.Peer.Introduce(ctx, url, n.URLs, replace)
+		if err = n.Peer.CheckRelease(ctx, url); err == nil { // first, because a replacement changes the membership
+			known, err = n.Peer.Introduce(ctx, url, n.URLs, replace)
+		}
 		return err
 	})
 	return known, err
@@ -221,7 +223,7 @@ func (n *Newcomer) ask(ctx context.Context, places []place, question func(ctx co
 		case p.noClients != nil:
 			why = fmt.Errorf("%s: %s; when tried as a peer URL: %s", p.url, text(p.noClients), text(err))
 		case code == codes.Unimplemented:
-			why = fmt.Errorf("the server at %s does not accept join requests: it may be etcd, or an earlier version of QuorumKV", p.url)
+			why = fmt.Errorf("the server at %s does not accept join requests: it may be etcd", p.url)
 		case transport.Near(p.url) && len(n.Addresses) > 0 && !slices.ContainsFunc(n.Addresses, transport.Near):
 			why = fmt.Errorf("the cluster has a member at %s, which is reachable only from that member's machine: "+
 				"restart that member with another --listen-peer-urls, and update its peer URL with `quorumctl member update`", p.url)

@@ -156,6 +156,7 @@ const (
 	Problem_LOW_SPACE         Problem_Kind = 9  // the disk is nearly full, and the member has raised no alarm
 	Problem_FILES_LOST        Problem_Kind = 10 // files of the running member were deleted or replaced
 	Problem_UNWRITABLE        Problem_Kind = 11 // a test write has failed
+	Problem_OLD_PEER          Problem_Kind = 12 // a peer is refused for its release
 )
 
 // Enum value maps for Problem_Kind.
@@ -173,6 +174,7 @@ var (
 		9:  "LOW_SPACE",
 		10: "FILES_LOST",
 		11: "UNWRITABLE",
+		12: "OLD_PEER",
 	}
 	Problem_Kind_value = map[string]int32{
 		"OTHER":             0,
@@ -187,6 +189,7 @@ var (
 		"LOW_SPACE":         9,
 		"FILES_LOST":        10,
 		"UNWRITABLE":        11,
+		"OLD_PEER":          12,
 	}
 )
 
@@ -519,7 +522,7 @@ type PingResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Newcomer      []byte                 `protobuf:"bytes,1,opt,name=newcomer,proto3" json:"newcomer,omitempty"` // the token of a process that wants to become a member; members have none
 	Report        *Report                `protobuf:"bytes,2,opt,name=report,proto3" json:"report,omitempty"`     // absent in older builds
-	Member        uint64                 `protobuf:"fixed64,3,opt,name=member,proto3" json:"member,omitempty"`   // that responds; 0 from older builds
+	Member        uint64                 `protobuf:"fixed64,3,opt,name=member,proto3" json:"member,omitempty"`   // that responds; 0 from a newcomer, and from releases before 0.4.0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4108,10 +4111,10 @@ const file_peer_proto_rawDesc = "" +
 	"\fLaggingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x12\n" +
-	"\x10_leader_priority\"\x91\x02\n" +
+	"\x10_leader_priority\"\x9f\x02\n" +
 	"\aProblem\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.quorumkv.peer.v1.Problem.KindR\x04kind\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"\xbd\x01\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\xcb\x01\n" +
 	"\x04Kind\x12\t\n" +
 	"\x05OTHER\x10\x00\x12\t\n" +
 	"\x05QUOTA\x10\x01\x12\x0e\n" +
@@ -4130,7 +4133,8 @@ const file_peer_proto_rawDesc = "" +
 	"FILES_LOST\x10\n" +
 	"\x12\x0e\n" +
 	"\n" +
-	"UNWRITABLE\x10\v\"\xd0\r\n" +
+	"UNWRITABLE\x10\v\x12\f\n" +
+	"\bOLD_PEER\x10\f\"\xd0\r\n" +
 	"\x06Vitals\x124\n" +
 	"\bwal_sync\x18\x01 \x01(\v2\x19.quorumkv.peer.v1.LatencyR\awalSync\x12I\n" +
 	"\vround_trips\x18\x02 \x03(\v2(.quorumkv.peer.v1.Vitals.RoundTripsEntryR\n" +

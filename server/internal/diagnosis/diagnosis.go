@@ -154,6 +154,7 @@ var manual = map[string]string{
 	"unstable-link":     "production.md#network",
 	"settings":          "doctor.md#settings-that-must-match",
 	"versions":          "upgrades.md#rolling-upgrade",
+	"old-release":       "upgrades.md#upgrade-from-an-older-release",
 }
 
 func newFinding(critical bool, rule, member, problem, next string) finding {

@@ -97,6 +97,9 @@ func TestRules(t *testing.T) {
 	reworded := on(1, func(m *Member) {
 		m.Account.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_SPLIT_CLUSTER, Text: "any text"}}
 	})
+	refusesOld := on(0, func(m *Member) {
+		m.Account.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_OLD_PEER, Text: "any text"}}
+	})
 	lowOnSpace := on(1, func(m *Member) {
 		m.Account.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_LOW_SPACE, Text: "disk is nearly full"}}
 	})
@@ -140,6 +143,7 @@ func TestRules(t *testing.T) {
 		"a certificate":          {[]change{expiring}, "certificate", "n2 x expires"},
 		"a setting":              {[]change{on(1, func(m *Member) { m.vitals().Settings["heartbeat-interval"] = "1s" })}, "settings", "100ms on n1 and n3; 1s on n2"},
 		"a version":              {[]change{on(1, func(m *Member) { m.Version = "v2" })}, "versions", "v1 on n1 and n3; v2 on n2"},
+		"an old peer":            {[]change{refusesOld, on(2, down)}, "member-down! old-release!", "unreachable. Members that run a release before 0.4.0"},
 		"two voters":             {[]change{on(2, func(m *Member) { m.Votes = false })}, "two-voters", "third voter"},
 		"an observer down": {[]change{func(c *Cluster) {
 			c.Members = append(c.Members, Member{RaftID: 3, Observer: true, Member: uiapi.Member{Name: "dr1"}})

@@ -11,6 +11,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/cli/hints"
 	"github.com/quorumkv/quorumkv/internal/tolerance"
+	"github.com/quorumkv/quorumkv/transport"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -83,6 +84,9 @@ func unreachableMembers(c *Cluster) (found []finding) {
 	next := fmt.Sprintf("Start %s, or check %s network. %s", display.List(located), their, remedy)
 	if c.anyReports(peerpb.Problem_DRILL) {
 		next = fmt.Sprintf("Injected faults may be the cause. %s Otherwise start %s.", endInjectedFaults, display.List(located))
+	}
+	if c.anyReports(peerpb.Problem_OLD_PEER) {
+		next = "Members that run " + transport.OldRelease + " are refused. " + transport.UpgradeStep
 	}
 	return append([]finding{newFinding(voter && q.spare <= 0, rule, "", problem, next)}, found...)
 }

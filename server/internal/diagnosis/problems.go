@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/server/internal/vitals"
+	"github.com/quorumkv/quorumkv/transport"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -38,6 +39,7 @@ var problemRules = map[peerpb.Problem_Kind]struct {
 	peerpb.Problem_SPLIT_CLUSTER:     {true, "split-cluster", "Compare the cluster IDs with `quorumctl endpoint status --cluster -w fields`."},
 	peerpb.Problem_CORRUPTION:        {true, "corruption", "Follow the repair in the member's server log."},
 	peerpb.Problem_CERTIFICATE:       {true, "certificate", "Correct the TLS files. The member reloads them without a restart."},
+	peerpb.Problem_OLD_PEER:          {true, "old-release", transport.UpgradeStep},
 	peerpb.Problem_EXPIRY:            {false, "certificate", "Renew the file and copy it to the member, which reloads it without a restart."},
 }
 

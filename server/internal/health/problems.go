@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/certs"
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/audit"
@@ -31,6 +32,7 @@ import (
 	"github.com/quorumkv/quorumkv/server/token"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/auth"
+	"github.com/quorumkv/quorumkv/transport"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -53,6 +55,8 @@ type Checker struct {
 	Tokens       token.Tokens
 	// Drill describes the faults that a drill injects now, or returns "".
 	Drill func() string
+	// OldPeers describes the peers that are refused for their release.
+	OldPeers func() []string
 	// Read reads a key as a client would. /health waits for it for at most ReadTimeout.
 	Read        func(ctx context.Context, serializable bool) error
 	ReadTimeout time.Duration
@@ -96,7 +100,7 @@ func (c *Checker) summary(s raftnode.Status) (found []string) {
 
 // OwnProblems leaves out the obstacle and the alarms. Older builds classify these problems by the beginning of their texts.
 func (c *Checker) OwnProblems(s raftnode.Status) []*peerpb.Problem {
-	stall, space, behind := "", "", ""
+	stall, space, behind, oldPeers := "", "", "", ""
 	if errors.Is(c.Condition().Probe(failover.ReadProbe), failover.ErrCatchingUp) {
 		behind = notServingYet
 	}
@@ -106,7 +110,11 @@ func (c *Checker) OwnProblems(s raftnode.Status) []*peerpb.Problem {
 	if s.DiskStall > 0 {
 		stall = fmt.Sprintf("disk stalled for %.1f s", s.DiskStall.Seconds())
 	}
+	if old := c.OldPeers(); len(old) > 0 {
+		oldPeers = "refuses " + display.List(old) + " for running " + transport.OldRelease
+	}
 	return slices.Concat(
+		ProblemsOf(peerpb.Problem_OLD_PEER, oldPeers),
 		ProblemsOf(peerpb.Problem_QUOTA, c.Quota.Notice(c.Node.View())),
 		ProblemsOf(peerpb.Problem_DISK_STALL, stall),
 		ProblemsOf(peerpb.Problem_LOW_SPACE, space),
