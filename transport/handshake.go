@@ -180,9 +180,9 @@ func (t *Transport) accept(in grpc.ServerStream) (hello, error) {
 	ctx := in.Context()
 	md, _ := metadata.FromIncomingContext(ctx)
 	h, err := parseHello(md)
-	if err == nil && (slices.Contains(t.cfg.Supersedes, h.cluster) || h.cluster == t.cfg.FormerClusterID) {
+	if err == nil && slices.Contains(t.cfg.Supersedes, h.cluster) {
 		in.SetTrailer(metadata.Pairs(keyRefusal, refusedSuperseded))
-		return h, verdict(superseded{})
+		return h, verdict(ErrSuperseded)
 	}
 	if err == nil {
 		h.caller, h.announced = callerOf(h, md), announcesRelease(md)
@@ -217,7 +217,7 @@ func refusalOf(err error, trailer metadata.MD) error {
 	case refusedRemoved:
 		return peerpb.Removed(reasonOf(err))
 	case refusedSuperseded:
-		return superseded{}
+		return ErrSuperseded
 	}
 	return peerpb.Refusal(reasonOf(err))
 }

@@ -18,20 +18,10 @@ import (
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
-// ErrSuperseded is matched by the error with which a recovered cluster refuses the members of the cluster that it has replaced. They must
-// stop, or enough of them could serve as a second cluster. Its own text is part of the exported API, and is never shown.
-const ErrSuperseded = peerpb.Refusal("that member was started with --force-new-cluster, and its new cluster replaces this one. To join it, " +
-	"delete this data directory and start with --join")
-
-// superseded is ErrSuperseded with the message for operators.
-type superseded struct{}
-
-func (superseded) Unwrap() error { return ErrSuperseded }
-
-func (superseded) Error() string {
-	return "that member's cluster has replaced this one, through --force-new-cluster or `quorumctl recover`. This data directory may have " +
-		"writes that the new cluster lacks. To join the new cluster, move the directory aside and start with --join"
-}
+// ErrSuperseded is the error with which a recovered cluster refuses the members of the cluster that it has replaced. They must
+// stop, or enough of them could serve as a second cluster.
+const ErrSuperseded = peerpb.Refusal("that member's cluster has replaced this one, through --force-new-cluster or `quorumctl recover`. " +
+	"This data directory may have writes that the new cluster lacks. To join the new cluster, move the directory aside and start with --join")
 
 // Occupant describes the process at a peer URL.
 type Occupant struct {
