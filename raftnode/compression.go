@@ -16,10 +16,10 @@ const (
 
 // initialCompression enables compression in a new cluster (Config.InitialCompression).
 //
-// The first state cannot have the level of compression, because every initial member creates that state by itself, and some may run an older
-// build. So a member proposes the operator's command, once it has seen every member, including itself, start with the cluster's empty log
-// and a build that supports compression. That proves that no older build has taken part, so nobody can expect a rollback to work. A member
-// that already has entries when it is first seen may have written them with an older build.
+// The first state cannot have the level of compression, because every initial member creates that state by itself, and 0.5.0 creates it
+// without. So a member proposes the operator's command, once it has seen every member, including itself, start with the cluster's empty
+// log. A member that already has entries when it is first seen may belong to a cluster from before compression, which keeps its format
+// until an operator changes it.
 //
 // None of this is durable. If all members restart before the last initial member has started, compression stays disabled.
 type initialCompression struct {
@@ -68,23 +68,19 @@ func (c *initialCompression) advance() {
 	}})
 }
 
-// allNew reports whether every member was seen to start with an empty log, and supports compression. It gives up when that can no longer
-// become true.
+// allNew reports whether every member was seen to start with an empty log. It gives up when that can no longer become true.
 func (c *initialCompression) allNew() bool {
 	if len(c.view.Roster.Removed) > 0 {
 		c.giveUp("a member was removed before all initial members had connected")
 		return false
 	}
-	needed, all := apply.LevelOf(apply.EnableCompressionRequest()), true
+	all := true
 	for _, m := range c.view.Members {
 		hello, announced := c.peers.Announced(m.ID)
 		switch {
 		case m.ID == c.self.Member:
 		case !announced:
 			all = false
-		case hello.Level < needed:
-			c.giveUp("member " + c.nameOf(m.ID) + " runs a version without compression")
-			return false
 		case hello.Last <= c.base && !hello.Repairing:
 			c.sawEmpty[m.ID] = true
 		case !c.sawEmpty[m.ID]:

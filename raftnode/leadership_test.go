@@ -32,44 +32,33 @@ func holdEverywhere(lane string) string {
 	return fmt.Sprintf("hold-lane 1 %[1]s; hold-lane 2 %[1]s; hold-lane 3 %[1]s;", lane)
 }
 
-// withoutCondition removes the fields that an older build does not send.
-func withoutCondition(m *peerpb.Message) { m.Condition, m.Forwarded = nil, 0 }
-
 func TestLeaderGivesWayOnEvidence(t *testing.T) {
 	for name, tc := range map[string]struct {
-		settings, fault     string
-		leader, besideOlder uint64 // 0 if older builds report too little for the right decision
+		settings, fault string
+		leader          uint64
 	}{
-		"WAL":           {"", "hold-lane 1 wal; put 1 a=1; tick all n=12", 2, 2},
-		"WAL in a seal": {"", "put 1 a=1; hold-lane 1 wal; tick all n=15; put 2 b=1; tick all n=3", 2, 2},
-		"flush":         {"flush-ticks=600 flush-ops=20", "hold-lane 1 flush; fill 1 n=20; tick all n=50; put 1 b=1; tick all n=30", 2, 1},
-		"apply":         {"pings=1", "hold-lane 1 apply; put 2 a=1; tick all n=35", 2, 2},
-		"space":         {"", "disk 1 free=19999; tick all n=30", 2, 2},
-		"forwarding":    {"", "cut type=Forward to=1; put 2 a=1; put 3 b=1; tick all n=30", 2, 1},
+		"WAL":           {"", "hold-lane 1 wal; put 1 a=1; tick all n=12", 2},
+		"WAL in a seal": {"", "put 1 a=1; hold-lane 1 wal; tick all n=15; put 2 b=1; tick all n=3", 2},
+		"flush":         {"flush-ticks=600 flush-ops=20", "hold-lane 1 flush; fill 1 n=20; tick all n=50; put 1 b=1; tick all n=30", 2},
+		"apply":         {"pings=1", "hold-lane 1 apply; put 2 a=1; tick all n=35", 2},
+		"space":         {"", "disk 1 free=19999; tick all n=30", 2},
+		"forwarding":    {"", "cut type=Forward to=1; put 2 a=1; put 3 b=1; tick all n=30", 2},
 		"WAL during a snapshot": {"snapshot-entries=20 catch-up-entries=5", `crash 3; tick all n=10; fill 1 n=40; tick all n=2
-			hold type=SnapshotChunk; open 3; tick all n=5; hold-lane 1 wal; put 1 a=1; tick all n=15`, 2, 2},
+			hold type=SnapshotChunk; open 3; tick all n=5; hold-lane 1 wal; put 1 a=1; tick all n=15`, 2},
 
-		"all WALs":                 {"", holdEverywhere("wal") + "put 1 a=1; tick all n=100", 1, 1},
-		"all WALs in a seal":       {"", "put 1 a=1;" + holdEverywhere("wal") + "tick all n=30; put 1 b=1; tick all n=70", 1, 1},
-		"all WALs, and a stop":     {"", "put 1 a=1;" + holdEverywhere("wal") + "tick all n=15; transfer 1; tick all n=100", 1, 1},
-		"target with a hung flush": {"", "hold-lane 2 flush; put 1 a=1; tick all n=80; transfer 1 to=2; tick all n=20", 1, 1},
-		"all flushes":              {"", holdEverywhere("flush") + "put 1 a=1; tick all n=50; put 1 b=1; tick all n=100", 1, 1},
-		"all applies":              {"pings=1", holdEverywhere("apply") + "put 1 a=1; tick all n=100", 1, 1},
-		"two WALs":                 {"", "hold-lane 1 wal; hold-lane 3 wal; put 1 a=1; tick all n=100", 1, 0},
-		"space on two members":     {"", "disk 1 free=19999; tick all n=10; disk 3 free=19999; tick all n=100", 1, 1},
-		"space, manual":            {"manual-placement=1", "disk 1 free=19999; tick all n=100", 1, 1},
-		"followers cut apart":      {"pings=1", "cut from=2 to=3; cut from=3 to=2; tick all n=100; hold-lane 1 wal; put 1 a=1; tick all n=100", 1, 0},
-		"one cannot forward":       {"", "cut type=Forward from=3; put 3 a=1; tick all n=100", 1, 1},
+		"all WALs":                 {"", holdEverywhere("wal") + "put 1 a=1; tick all n=100", 1},
+		"all WALs in a seal":       {"", "put 1 a=1;" + holdEverywhere("wal") + "tick all n=30; put 1 b=1; tick all n=70", 1},
+		"all WALs, and a stop":     {"", "put 1 a=1;" + holdEverywhere("wal") + "tick all n=15; transfer 1; tick all n=100", 1},
+		"target with a hung flush": {"", "hold-lane 2 flush; put 1 a=1; tick all n=80; transfer 1 to=2; tick all n=20", 1},
+		"all flushes":              {"", holdEverywhere("flush") + "put 1 a=1; tick all n=50; put 1 b=1; tick all n=100", 1},
+		"all applies":              {"pings=1", holdEverywhere("apply") + "put 1 a=1; tick all n=100", 1},
+		"two WALs":                 {"", "hold-lane 1 wal; hold-lane 3 wal; put 1 a=1; tick all n=100", 1},
+		"space on two members":     {"", "disk 1 free=19999; tick all n=10; disk 3 free=19999; tick all n=100", 1},
+		"space, manual":            {"manual-placement=1", "disk 1 free=19999; tick all n=100", 1},
+		"followers cut apart":      {"pings=1", "cut from=2 to=3; cut from=3 to=2; tick all n=100; hold-lane 1 wal; put 1 a=1; tick all n=100", 1},
+		"one cannot forward":       {"", "cut type=Forward from=3; put 3 a=1; tick all n=100", 1},
 	} {
 		t.Run(name, func(t *testing.T) { elected(t, "nodes=3 "+tc.settings).expectLeader(t, tc.leader, tc.fault) })
-		if tc.besideOlder == 0 {
-			continue
-		}
-		t.Run(name+" beside older builds", func(t *testing.T) {
-			s := elected(t, "nodes=3 "+tc.settings)
-			s.c.onSend = withoutCondition
-			s.expectLeader(t, tc.besideOlder, tc.fault)
-		})
 	}
 }
 
@@ -215,8 +204,6 @@ func TestLostForwards(t *testing.T) {
 	expect("tick all n=10", true, peerpb.Obstacle_NONE)
 	expect("cancel 3 a; tick all n=100", true, peerpb.Obstacle_NOT_FORWARDING)
 	expect("heal; tick all n=10", false, peerpb.Obstacle_NONE)
-	s.c.onSend = withoutCondition // an older leader confirms no Forward message
-	expect("put 3 b=1; tick all n=30", false, peerpb.Obstacle_NONE)
 }
 
 func TestReturningFollowerGetsBacklogOnce(t *testing.T) {

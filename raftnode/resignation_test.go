@@ -145,7 +145,7 @@ func TestReportsAnnounceResignation(t *testing.T) {
 	s.expectLeader(t, 2, "cut type=MsgApp from=1; put 1 a=1; tick all n=27")
 }
 
-// Followers of release 0.1.0 ignore the announcement, and campaign only if the heartbeats stop.
+// Followers that miss the announcement campaign only if the heartbeats stop.
 func TestResignedLeaderFallsSilent(t *testing.T) {
 	s := elected(t, "nodes=3")
 	s.c.onSend = withoutAnnouncement

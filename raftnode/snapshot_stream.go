@@ -37,7 +37,7 @@ type snapshotStream struct {
 	slowest    time.Duration // the longest time that reached took to grow
 }
 
-// continues reports whether q asks for a chunk of this stream. The first request for an offer, and older builds, name no stream.
+// continues reports whether q asks for a chunk of this stream. The first request for an offer names no stream.
 func (st *snapshotStream) continues(q *peerpb.SnapshotFetch) bool {
 	return st.ready && st.meta.Index == q.GetIndex() && st.meta.Term == q.GetTerm() && (q.GetStream() == 0 || q.GetStream() == st.id)
 }

@@ -12,9 +12,6 @@ import (
 //
 // The leader owns these alarms. An alarm stops all puts, so clearing it must not depend on the member concerned, which may be down or unable
 // to store the entry that raised it. An alarm whose ID belongs to no member was raised by an operator, and stays.
-//
-// An older leader leaves each alarm to its member, so a follower then owns its own. An older follower also changes its own alarm, but
-// follows the leader's decision in doing so (spaceQuorum.annotate).
 type diskAlarms struct {
 	*replica
 	host interface {
@@ -53,16 +50,16 @@ func (d *diskAlarms) withdraw() {
 
 // wanted reports whether a member's alarm should be raised. known is false if this node does not own the alarm, or lacks evidence.
 func (d *diskAlarms) wanted(id uint64) (wanted, known bool) {
-	if id == d.self.Member {
-		return d.quorum.stopsWrites(), d.leads() || d.leader != 0 && d.quorum.olderLeader
-	}
 	if !d.leads() {
 		return false, false
+	}
+	if id == d.self.Member {
+		return d.quorum.stopsWrites(), true
 	}
 	responds, low := d.live.Responds(id), d.live.LowOnSpace(id)
 	switch {
 	case responds && !low:
-		return false, d.live.Condition(id) != nil // older builds may not report their space, and clear their alarms themselves
+		return false, d.live.Condition(id) != nil // a member that has just started reports no condition
 	case responds && !d.quorum.dispensable(id):
 		return true, true
 	case d.live.LongUnheard(id) && !d.quorum.stopsWrites():

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -118,25 +120,21 @@ func TestRestartClearsNoAlarmWhileAllDisksAreFull(t *testing.T) {
 }
 
 func TestOnlyTheLeaderChangesAlarms(t *testing.T) {
-	for name, olderLeader := range map[string]bool{"current leader": false, "older leader": true} {
-		t.Run(name, func(t *testing.T) {
-			s, forwarded := elected(t, "nodes=3"), 0
-			s.c.onSend = func(m *peerpb.Message) {
-				forwarded += len(m.GetForward().GetRequests())
-				if olderLeader { // it neither claims the alarms nor acts on them
-					m.OwnsAlarms, m.Condition, m.LowOnSpace = false, nil, false
-				}
-			}
-			s.play(t, "crash 3; disk 2 free=19999")
-			s.awaitAlarm(t, 1)
-			s.expectStableAlarms(t, 1, 1)
-			if out := s.play(t, "disk 2 free=90000; tick all n=15; put 1 a=1"); !strings.Contains(out, "put a: done") {
-				t.Errorf("the alarm was not cleared: %s", out)
-			}
-			if got := forwarded > 0; got != olderLeader {
-				t.Errorf("the follower has proposed %d changes", forwarded)
-			}
-		})
+	s, forwarded := elected(t, "nodes=3"), 0
+	s.c.onSend = func(m *peerpb.Message) {
+		forwarded += len(m.GetForward().GetRequests())
+		if m.GetRaft().GetType() == raftpb.MsgHeartbeat && !m.GetOwnsAlarms() {
+			t.Error("a follower of 0.5.0 would change its own alarm after this heartbeat")
+		}
+	}
+	s.play(t, "crash 3; disk 2 free=19999")
+	s.awaitAlarm(t, 1)
+	s.expectStableAlarms(t, 1, 1)
+	if out := s.play(t, "disk 2 free=90000; tick all n=15; put 1 a=1"); !strings.Contains(out, "put a: done") {
+		t.Errorf("the alarm was not cleared: %s", out)
+	}
+	if forwarded > 0 {
+		t.Errorf("the follower has proposed %d changes", forwarded)
 	}
 }
 

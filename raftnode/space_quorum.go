@@ -18,7 +18,7 @@ const handoverUnits = 4
 // falls behind like a member with a stalled disk.
 //
 // Followers report a lack of space in their heartbeat responses, and the leader tells each follower in its heartbeats whether it is
-// dispensable. An older leader never says so, and an older follower raises its alarm regardless.
+// dispensable.
 type spaceQuorum struct {
 	*replica
 	live     *liveness
@@ -26,9 +26,7 @@ type spaceQuorum struct {
 	space    *diskSpace
 	sender   *snapshotSender
 
-	// From the latest heartbeat.
-	needed      bool
-	olderLeader bool // it leaves each alarm to its member
+	needed bool // according to the latest heartbeat
 }
 
 // stopsWrites reports whether this member's disk is a reason to reject requests that grow the store.
@@ -72,7 +70,7 @@ func (q *spaceQuorum) keepsFollowersAlarm() bool {
 func (q *spaceQuorum) annotate(envelope *peerpb.Message) {
 	switch m := envelope.GetRaft(); m.GetType() {
 	case raftpb.MsgHeartbeat:
-		envelope.Dispensable, envelope.OwnsAlarms = q.dispensable(m.GetTo()), true
+		envelope.Dispensable, envelope.OwnsAlarms = q.dispensable(m.GetTo()), true // followers up to 0.5.0 read OwnsAlarms
 	case raftpb.MsgHeartbeatResp:
 		envelope.LowOnSpace = q.space.low
 	}
@@ -92,7 +90,7 @@ func (q *spaceQuorum) received(envelope *peerpb.Message) {
 	switch m := envelope.GetRaft(); {
 	case m.GetTerm() < q.term:
 	case m.GetType() == raftpb.MsgHeartbeat:
-		q.needed, q.olderLeader = !envelope.GetDispensable(), !envelope.GetOwnsAlarms()
+		q.needed = !envelope.GetDispensable()
 	case m.GetType() == raftpb.MsgHeartbeatResp:
 		if q.live.LowOnSpace(m.GetFrom()) && !envelope.GetLowOnSpace() {
 			q.sender.retryFailed(m.GetFrom())

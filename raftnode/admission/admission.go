@@ -145,8 +145,7 @@ func (d *Door) Forget(removed []uint64) {
 	}
 }
 
-// Level is the highest level of the replicated state that a member understands, as far as it has said so: 0 for earlier builds, and for those
-// that have not come yet.
+// Level is the highest level of the replicated state that a member understands, as far as it has said so: 0 until it has connected.
 func (d *Door) Level(member uint64) int { return d.hellos[member].Level }
 
 // Announced returns a member's latest hello, and whether the member has connected since this process started.

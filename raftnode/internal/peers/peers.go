@@ -70,7 +70,7 @@ func (m moment[T]) within(period time.Duration, now T) bool {
 type Ping struct {
 	At         time.Duration  // monotonic
 	RoundTrips work.Window    // empty if the peer has never responded
-	Report     *peerpb.Report // nil from release 0.1.0
+	Report     *peerpb.Report // nil until the peer has made one
 }
 
 // New returns the Table of a member. clock is the pause-safe clock, and match returns the last index that raft knows a follower to have.

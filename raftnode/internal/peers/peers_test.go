@@ -85,12 +85,10 @@ func TestEvidence(t *testing.T) {
 		"fast WAL":              {wal, says(&condition{WalMs: 1000}), true, true},
 		"slow WAL":              {wal, says(&condition{WalMs: 1001}), true, false},
 		"nothing stored":        {l.StoresFaster(age, 10), says(&condition{}), false, true},
-		"idle older build":      {wal, says(nil), true, true},
-		"busy older build":      {wal, &peerpb.Message{Busy: true}, false, true},
 		"recent flush":          {flush, says(&condition{SinceFlushMs: 1000}), true, true},
 		"no recent flush":       {flush, says(&condition{SinceFlushMs: 3000}), false, true},
 		"slow flush":            {flush, says(&condition{FlushMs: 2000}), true, false},
-		"older build's flush":   {flush, says(nil), false, true},
+		"no condition yet":      {flush, says(nil), false, true},
 		"fast apply":            {applies, says(&condition{Applied: 10}), true, true},
 		"slow apply":            {applies, says(&condition{Applied: 10, ApplyMs: 2000}), false, true},
 		"nothing applied":       {applies, says(&condition{Applied: 9}), false, true},
@@ -219,21 +217,6 @@ func TestDistantFollowerIsNotLeftBehind(t *testing.T) {
 		}
 		if leftBehind != want {
 			t.Errorf("with a round trip of %v, the follower was left behind: %t", roundTrip, leftBehind)
-		}
-	}
-}
-
-// An older build reports its latency, but no ages. If its disk is as slow as the leader's, a handover gains nothing.
-func TestEquallySlowOlderBuildIsNoSuccessor(t *testing.T) {
-	const age = 2 * time.Second
-	for latency, want := range map[time.Duration][]uint64{time.Millisecond: {2, 3}, age: nil} {
-		l, voters := newLeader(), apply.Voters{1, 2, 3}
-		for _, id := range voters[1:] {
-			l.receive(id, raftpb.MsgHeartbeatResp, &peerpb.Message{})
-			l.Pinged(l.now, id, tick, &peerpb.Report{Links: voters, MeasuredLatencyNs: int64(latency)})
-		}
-		if got := l.Electable(l.now, voters, l.StoresFaster(age, l.stored-1)); !slices.Equal(got, want) {
-			t.Errorf("with a latency of %v, the successors are %v, want %v", latency, got, want)
 		}
 	}
 }

@@ -68,7 +68,7 @@ func (t *Table) Works(id uint64) bool {
 	return t.Responds(id) && !occupied && !slow
 }
 
-// CouldApply reports whether a follower works, and has no slow commits of its state file either. Older builds do not say.
+// CouldApply reports whether a follower works, and has no slow commits of its state file either.
 func (t *Table) CouldApply(id uint64) bool {
 	c := t.Condition(id)
 	return c != nil && t.Works(id) && c.Flush() < t.election

@@ -53,7 +53,7 @@ func (m *meter) measure(now time.Duration, s State) *peerpb.Report {
 		} else {
 			roundTrip = timeouts.ReportUnits * m.peers.Unit()
 		}
-		if olderBuild := p.Report == nil; fresh && (mutual || olderBuild) {
+		if starting := p.Report == nil; fresh && (mutual || starting) {
 			r.Links = append(r.Links, id)
 		}
 		if pessimistic {

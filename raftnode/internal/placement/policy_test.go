@@ -18,11 +18,11 @@ type member struct {
 	*Policy
 	report *peerpb.Report
 	// sync and delay are the durations of its WAL writes and of pings to it. load is added to delay while it leads.
-	sync, delay, load         time.Duration
-	old, unfit, lags, ignores bool
-	drill, sendsSnapshot      bool
-	unreachable               map[uint64]bool
-	priority                  uint32
+	sync, delay, load              time.Duration
+	noReport, unfit, lags, ignores bool
+	drill, sendsSnapshot           bool
+	unreachable                    map[uint64]bool
+	priority                       uint32
 }
 
 // cluster runs the policies of all members on a fake clock. Member 1 leads first.
@@ -82,7 +82,7 @@ func (c *cluster) step(id uint64, m *member) {
 		Leader: c.leader, Term: c.term, Voters: c.voters, Priority: m.priority, CanLead: !m.unfit, Drill: m.drill,
 		SendsSnapshot: m.sendsSnapshot, KeepsUp: func(id uint64) bool { return !c.m[id].lags },
 	})
-	if m.old {
+	if m.noReport {
 		m.report = nil
 	}
 }
@@ -97,7 +97,7 @@ func TestChoiceOfLeader(t *testing.T) {
 		"incoming link":        {func(c *cluster) { c.m[2].unreachable[1] = true }, 3},
 		"followers' link":      {func(c *cluster) { c.m[2].unreachable[3] = true }, 1},
 		"follower down":        {func(c *cluster) { c.m[1].unreachable[2], c.m[3].unreachable[2] = true, true }, 1},
-		"link to older build":  {func(c *cluster) { c.m[1].unreachable[2], c.m[2].old = true, true }, 3},
+		"link without report":  {func(c *cluster) { c.m[1].unreachable[2], c.m[2].noReport = true, true }, 3},
 		"links before speed":   {func(c *cluster) { c.m[1].unreachable[2], c.m[3].sync = true, 500*ms }, 3},
 		"slow disk":            {func(c *cluster) { c.m[1].sync, c.m[2].sync = 150*ms, 9*ms }, 3},
 		"slow responses":       {func(c *cluster) { c.m[1].delay = 200 * ms }, 2},
@@ -106,7 +106,7 @@ func TestChoiceOfLeader(t *testing.T) {
 		"all slow":             {func(c *cluster) { c.m[1].sync, c.m[2].sync, c.m[3].sync = 600*ms, 200*ms, 200*ms }, 1},
 		"one distant follower": {func(c *cluster) { c.m[2].delay = 300 * ms }, 1},
 		"unfit or lagging":     {func(c *cluster) { c.m[1].sync, c.m[2].unfit, c.m[3].lags = 500*ms, true, true }, 1},
-		"only older builds":    {func(c *cluster) { c.m[1].sync, c.m[2].old, c.m[3].old = 500*ms, true, true }, 1},
+		"no reports":           {func(c *cluster) { c.m[1].sync, c.m[2].noReport, c.m[3].noReport = 500*ms, true, true }, 1},
 		"slow writes, then idle": {func(c *cluster) {
 			c.m[1].sync = 500 * ms
 			c.run(2 * time.Second)
@@ -210,7 +210,7 @@ func TestPriorities(t *testing.T) {
 		"lagging":             {func(c *cluster) { c.m[3].lags = true }, 2, behind},
 		"broken link":         {func(c *cluster) { c.m[3].unreachable[2] = true }, 1, fewerLinks},
 		"chosen by hand":      {func(c *cluster) { c.m[1].Hold(c.now, c.term) }, 1, held},
-		"older build":         {func(c *cluster) { c.m[3].old = true }, 2, ""},
+		"no report":           {func(c *cluster) { c.m[3].noReport = true }, 2, ""},
 		"frozen after a report": {func(c *cluster) {
 			c.run(2 * time.Second)
 			c.m[1].unreachable[3], c.m[2].unreachable[3] = true, true

@@ -18,7 +18,7 @@ func TestRank(t *testing.T) {
 		"fewer links":      {func(m map[uint64]*member) { m[2].unreachable[3], m[4].sync = true, 200*ms }, []uint64{4, 2, 3}, []uint64{4, 2, 3}},
 		"lagging":          {func(m map[uint64]*member) { m[2].lags = true }, []uint64{3, 4, 2}, []uint64{2, 3, 4}},
 		"small difference": {func(m map[uint64]*member) { m[2].sync = 9 * ms }, []uint64{3, 4, 2}, []uint64{2, 3, 4}},
-		"older build":      {func(m map[uint64]*member) { m[2].unfit, m[3].old = true, true }, []uint64{4, 3, 2}, []uint64{4, 3, 2}},
+		"no report":        {func(m map[uint64]*member) { m[2].unfit, m[3].noReport = true, true }, []uint64{4, 3, 2}, []uint64{4, 3, 2}},
 	} {
 		c, ids := newCluster(4), []uint64{4, 3, 2}
 		c.m[1].priority = 2

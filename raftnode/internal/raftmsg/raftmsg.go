@@ -13,7 +13,7 @@ import "go.etcd.io/raft/v3/raftpb"
 // LeaderAck is a MsgAppResp in the reverse direction: the leader tells a follower that its own log is durable up to index. The follower's
 // node reads the message; see followerCommit.
 //
-// It relies on a follower's raft ignoring a MsgAppResp of its own term. That also makes the message harmless to older builds.
+// It relies on a follower's raft ignoring a MsgAppResp of its own term.
 func LeaderAck(leader, follower, term, index uint64) *raftpb.Message {
 	return &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: &leader, To: &follower, Term: &term, Index: &index}
 }

@@ -11,7 +11,7 @@ type Comparison struct {
 	// Sealing is set if the WAL's job is a seal, which each member writes at its own time.
 	Sealing bool
 
-	// LeaderReports is false beside an older leader. The remaining fields are zero then.
+	// LeaderReports is false if the leader is unknown or silent. The remaining fields are zero then.
 	LeaderReports           bool
 	LeaderWAL, LeaderOldest time.Duration
 	// LeaderAhead is set if the leader has applied an entry that the follower has not both stored and applied.
