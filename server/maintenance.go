@@ -30,7 +30,7 @@ const dataVersion = "3.7.0"
 func (m *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
 	s := m.node.Status()
 	if s.Hearing == nil && s.Leader != 0 && s.Leader == s.MemberID {
-		// A new leader has no list before its first tick. Clients take a leader without one for an earlier build.
+		// A new leader has no list before its first tick. Clients take a leader without one for etcd.
 		s.Hearing = &raftnode.Hearing{}
 	}
 	unverified := authz.Unverified(ctx)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -96,8 +95,6 @@ func (a *api) vitals(s raftnode.Status) *peerpb.Vitals {
 	if p := s.PreferredVoter; p.Member != 0 {
 		v.PreferredVoter = &peerpb.PreferredVoter{Member: p.Member, Reason: p.Reason, Seconds: int64(p.For.Seconds())}
 	}
-	v.CertificateProblems, v.CertificateWarnings = a.health.CertificateProblems(), a.health.CertificateWarnings()
-	v.Corruption = slices.DeleteFunc([]string{s.Damage, s.Dispute}, func(text string) bool { return text == "" })
 	if view := a.node.View(); view != nil {
 		v.HistoryBytes, v.CompactRevision = view.KV.HistoryBytes(), view.KV.CompactRevision()
 		v.LeaseBytes = limits.QuotaUsed(view) - view.KV.LiveBytes()

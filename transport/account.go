@@ -59,11 +59,10 @@ func (t *Transport) Redial(id uint64) error {
 		return err
 	}
 	resp, err := call(ctx, t.dialer(), p.addressOf(control), new(atomic.Bool), peerpb.PeerClient.Ping, &peerpb.PingRequest{})
-	otherMember := resp.GetMember() != 0 && resp.GetMember() != id
 	switch {
 	case isPortFull(err): // the peer has responded, and a reconnection would first free this member's own connections
 		return nil
-	case otherMember, len(resp.GetNewcomer()) > 0:
+	case err == nil && resp.GetMember() != id:
 		return errOtherProcess
 	}
 	return err

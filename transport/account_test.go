@@ -9,7 +9,7 @@ import (
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
-// A member tells its peers how it is. One of an earlier build, and one that is not there, fail at once.
+// A member tells its peers how it is. One without Config.Account, and one that is not there, fail at once.
 func TestAccount(t *testing.T) {
 	noGoroutines(t)
 	tells := func(c *Config, _ *timing) {

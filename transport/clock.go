@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// keyClock is the trailer of a ping with the responder's wall clock, in milliseconds since 1970. Earlier builds do not send it.
+// keyClock is the trailer of a ping with the responder's wall clock, in milliseconds since 1970.
 const keyClock = "quorumkv-clock"
 
 // clockReading is a peer's wall clock at the time of a ping.

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Optional metadata keys of the handshake, in which a caller describes the member that it is looking for. Earlier builds do not send them.
+// Optional metadata keys of the handshake, in which a caller describes the member that it is looking for.
 const (
 	keyWantedName = "quorumkv-to-name"
 	keyWaited     = "quorumkv-waited"
@@ -23,7 +23,7 @@ const maxNameBytes = 256
 // callers only briefly before it serves clients.
 const redialInterval = 150 * time.Millisecond
 
-// clusterMismatch starts the refusal of a stream from another cluster. Senders parse it, also when it comes from an earlier build.
+// clusterMismatch starts the refusal of a stream from another cluster. Senders parse it, also when it comes from another release.
 const clusterMismatch = "cluster id differs: the sender belongs to %x, this member to %x"
 
 // Caller describes a process that opened a stream to this member. All of it is the caller's own claim.

@@ -83,11 +83,9 @@ func runMetadata(r peerpb.Hello, urls []address) metadata.MD {
 		keyIncarnation, hex.EncodeToString(r.Incarnation[:]),
 		keyBoot, runs,
 		keyLog, label(r.Term)+" "+last,
+		keyLevel, strconv.Itoa(r.Level),
 		keyRelease, buildinfo.Release,
 	)
-	if r.Level > 0 {
-		md.Set(keyLevel, strconv.Itoa(r.Level))
-	}
 	if len(urls) > 0 {
 		md.Set(keyURLs, joinURLs(urls))
 	}
@@ -144,7 +142,7 @@ func parseRun(md metadata.MD) (r peerpb.Hello, urls []address, err error) {
 		return r, nil, fmt.Errorf(`handshake field %s is %q, want a term in hex and an index in hex or "repairing"`, keyLog, first(md, keyLog))
 	}
 	r.Term, r.Last = log[0], log[1]
-	if level := first(md, keyLevel); level != "" { // members of earlier versions do not say it
+	if level := first(md, keyLevel); level != "" { // a member without levels must get the refusal for its release, or the fence
 		n, err := strconv.ParseUint(level, 10, 31)
 		if err != nil {
 			return r, nil, fmt.Errorf("handshake field %s is %q, want a number", keyLevel, level)

@@ -112,7 +112,7 @@ func (d dialer) probe(ctx context.Context, a address) (Occupant, error) {
 	case sawTLS.Load() && httpErr != nil && strings.HasPrefix(reason, "connection error"): // httpErr has the cause without gRPC's quoting
 		return Occupant{}, fmt.Errorf("%w: the TLS connection failed: %v", ErrUnidentified, httpErr)
 	case sawTLS.Load(),
-		status.Code(err) == codes.Unimplemented, // the first release has neither call
+		status.Code(err) == codes.Unimplemented, // a running member that is too old for these calls
 		isPortFull(err):
 		return Occupant{}, fmt.Errorf("%w: %s", ErrUnidentified, reason)
 	case accepted.Load() && errors.Is(httpErr, context.DeadlineExceeded):

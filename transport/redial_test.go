@@ -30,11 +30,11 @@ func TestRedial(t *testing.T) {
 		successor *fixedPong
 		works     bool
 	}{
-		"no listener":    {nil, false},
-		"another member": {&fixedPong{resp: &peerpb.PingResponse{Member: 3}}, false},
-		"a new member":   {&fixedPong{resp: &peerpb.PingResponse{Newcomer: []byte("token")}}, false},
-		"an older build": {&fixedPong{resp: &peerpb.PingResponse{}}, true},
-		"a full port":    {&fixedPong{err: status.Error(codes.Unavailable, "too many connections: the limit of 48")}, true},
+		"no listener":     {nil, false},
+		"another member":  {&fixedPong{resp: &peerpb.PingResponse{Member: 3}}, false},
+		"a new member":    {&fixedPong{resp: &peerpb.PingResponse{Newcomer: []byte("token")}}, false},
+		"the same member": {&fixedPong{resp: &peerpb.PingResponse{Member: 2}}, true},
+		"a full port":     {&fixedPong{err: status.Error(codes.Unavailable, "too many connections: the limit of 48")}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())

@@ -48,8 +48,8 @@ func (r *round) awaitEffect(ctx context.Context) error {
 			want, outcome = false, "fail"
 		}
 		err := await(fmt.Sprintf("the health check of %s to %s during the fault", m.Name, outcome), func() bool {
-			if !want && (slices.Contains(r.older, i) || slices.Contains(r.older, r.leads(-1))) {
-				return true // only the leader can tell a member that it receives heartbeats but stores nothing
+			if !want && r.etcd {
+				return true // etcd's health check does not detect all partial failures
 			}
 			// In a partial partition, another leader reaches other members.
 			return r.reportsServing(ctx, i) == want || !deposed && r.leads(old) >= 0

@@ -84,7 +84,7 @@ func (r *round) holdGrayFault(ctx context.Context, affected int, app *applicatio
 	probing, cancel := context.WithTimeout(ctx, fault.SlowSync)
 	defer cancel()
 	if _, err := r.client(affected).Put(probing, r.outerPrefix()+"-probe", ""); err == nil && r.rec.Now()-r.struckAt < fault.SlowSync {
-		return fmt.Errorf("the fault had no effect: %s acknowledged a write within %v; check that the member is not older than quorumctl",
+		return fmt.Errorf("the fault had no effect: %s acknowledged a write within %v",
 			r.name(affected), fault.SlowSync)
 	}
 	if err := r.awaitEffect(ctx); err != nil {

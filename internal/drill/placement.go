@@ -40,10 +40,9 @@ func (p placement) prefers(a, b int) bool {
 	return a >= 0 && b >= 0 && len(p.priorities) > 0 && p.priorities[a] > p.priorities[b]
 }
 
-// readSettings asks every member, because an older build reports neither zones nor its election timeout. It reports whether the
-// placement is complete.
+// readSettings asks every member, because their election timeouts can differ. It reports whether the placement is complete.
 func (r *run) readSettings(ctx context.Context) bool {
-	r.older, r.etcd = nil, r.external()
+	r.etcd = r.external()
 	r.placement = placement{zones: make([]string, len(r.members)), priorities: make([]uint32, len(r.members))}
 	for i := range r.members {
 		limit := r.askTimeout()
@@ -52,9 +51,6 @@ func (r *run) readSettings(ctx context.Context) bool {
 		}
 		report, err := r.diagnose(ctx, i, limit)
 		r.etcd = r.etcd && status.Code(err) == codes.Unimplemented
-		if status.Code(err) == codes.Unimplemented || err == nil && report.ElectionTimeout == 0 {
-			r.older = append(r.older, i)
-		}
 		if err != nil {
 			continue
 		}
@@ -81,8 +77,6 @@ func (r *run) noteSettings() {
 	if r.etcd {
 		r.show.say("the members are etcd: status and linearizable reads are checked, but the links between members are not")
 		r.note("The members are etcd, so the preflight did not check the links between them, and the only threshold for a duration is the write gap in the whole run.")
-	} else if len(r.older) > 0 && !r.external() {
-		r.note("Health checks were not verified on members with an older release (%s), or while one of them led.", display.List(r.some(r.older)))
 	}
 	if r.election > time.Second {
 		r.note("Fault lengths and thresholds are scaled to the election timeout of %v.", r.election)
@@ -115,8 +109,8 @@ func (r *run) awaitPlacement(ctx context.Context) (leader int) {
 	return leader
 }
 
-// restoreLeader returns leadership to the first leader if that has a higher priority. Killing that member, or any fault in an older
-// release, lengthens its waiting period to as much as half an hour.
+// restoreLeader returns leadership to the first leader if that has a higher priority. Killing that member
+// lengthens its waiting period to as much as half an hour.
 func (r *run) restoreLeader(ctx context.Context, first int) {
 	leader := r.leads(-1)
 	if !r.placement.prefers(first, leader) {

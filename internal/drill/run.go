@@ -59,7 +59,6 @@ type run struct {
 	versions []string      // of the members' programs
 	election time.Duration // the members' election timeout; 0 if unknown
 	learners []int         // members that do not vote: no majority counts them
-	older    []int         // members of release 0.1.0 or earlier, which do not detect all partial failures
 	crashed  []int         // members whose connection broke beside a heavy client
 	etcd     bool          // all members are etcd; set only with external faults
 

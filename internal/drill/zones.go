@@ -71,7 +71,7 @@ func (r *run) planOutages(ctx context.Context) (rounds int, err error) {
 		return 0, errors.New("zone-outage needs members in at least two zones: see --zone of quorumkv, or --zones with --local")
 	}
 	unknown := r.some(r.placement.membersIn(""))
-	if len(unknown) > 0 { // they may run an older build, which takes no part in leader placement
+	if len(unknown) > 0 {
 		r.note("The zone of %s is unknown. Such members go down with every zone, and no round cuts the link between two zones.", display.List(unknown))
 	} else if len(r.votingZones()) >= 3 {
 		r.outages = []string{""}

@@ -26,6 +26,17 @@ func view(cluster uint64, self, states string) Witness {
 		s.Members = append(s.Members, uiapi.Member{
 			ID: name, Name: name, Address: "http://" + name, Leads: state == 'L', Votes: true, Answers: state != 'X', KeepsUp: state != 'X' && state != 'B',
 		})
+		for j, peer := range states {
+			l := uiapi.Link{From: name, To: string(rune('a' + j)), State: uiapi.LinkUp}
+			if state == 'X' {
+				l.State = uiapi.LinkUnknown
+			} else if peer == 'X' {
+				l.State = uiapi.LinkDown
+			}
+			if i != j {
+				s.Links = append(s.Links, l)
+			}
+		}
 		if state == 'L' {
 			s.Leader, status.Leader = &uiapi.Leader{Name: name}, uint64(i)+0xa
 		}
@@ -76,9 +87,6 @@ func TestVerdicts(t *testing.T) {
 	}{
 		"healthy":         {[]Witness{view(1, "a", "FLF"), view(1, "b", "FLF")}, "b: Healthy:"},
 		"isolated member": {[]Witness{view(1, "a", "BXX"), discovered(view(1, "c", "XLF"))}, "c: Member down: member-down partition"},
-		"broken link": {
-			[]Witness{view(1, "a", "LFX"), view(1, "b", "LFB"), view(1, "c", "XFB")}, "b: The cluster needs attention: partition partition",
-		},
 
 		"minority alone":       {[]Witness{view(1, "a", "BXX"), discovered(refused("b"))}, "a: a reaches no quorum: b and c are unreachable: quorum-lost"},
 		"majority without one": {[]Witness{view(1, "a", "BXX"), view(1, "b", "XBX")}, "a: Quorum lost: quorum-lost partition"},
@@ -118,6 +126,13 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
+func TestUnreachableMemberAddsItsOwnLinks(t *testing.T) {
+	links := Judge([]Witness{view(1, "a", "LFX"), view(1, "c", "XFB")}).Report.Status.Links
+	if toA, toB := links.Find("c", "a").State, links.Find("c", "b").State; toA != uiapi.LinkDown || toB != uiapi.LinkUp {
+		t.Errorf("the links from c are %s to a, and %s to b", toA, toB)
+	}
+}
+
 func TestRunningMemberNeedsNoStart(t *testing.T) {
 	for other, wantStart := range map[string]bool{"a": false, "b": true} {
 		leader := view(1, "c", "XFL")
@@ -140,16 +155,6 @@ func TestCanStopKeepsTheLastEndpoint(t *testing.T) {
 	} {
 		if got := Judge(tc.witnesses).CanStop("a"); got.Answer != tc.want {
 			t.Errorf("%s: got %+v, want %s", name, got, tc.want)
-		}
-	}
-}
-
-// The leader's report of an older release does not show that one follower cannot dial the other.
-func TestLinksOfOlderReleases(t *testing.T) {
-	for states, want := range map[string]tolerance.Answer{"LFF": tolerance.Yes, "LFX": tolerance.No} {
-		r := Judge([]Witness{view(1, "a", "LFF"), view(1, "b", states), view(1, "c", "LFF")})
-		if got := r.CanStop("a"); got.Answer != want || r.CanStop("b").Answer != tolerance.Yes {
-			t.Errorf("b sees %s: %v, with the links %v", states, got, r.Report.Status.Links)
 		}
 	}
 }

@@ -92,35 +92,22 @@ func (v verdict) addSplit(s *Split, witnesses []Witness) {
 	})
 }
 
-// mergeLinks adds what another member knows about its own links. An older release reports no links, but shows which members it has
-// reached.
+// mergeLinks adds what another member knows about its own links.
 func (v verdict) mergeLinks(other *uiapi.ClusterStatus) {
 	named := slices.DeleteFunc(slices.Clone(other.Members), func(m uiapi.Member) bool { return m.Name != other.Self })
 	if len(named) != 1 {
 		return
 	}
-	from, s, older := named[0], &v.Status, other.Links == nil
-	responds := func(id string) bool {
-		return slices.ContainsFunc(s.Members, func(m uiapi.Member) bool { return m.ID == id && m.Answers })
+	from, s := named[0], &v.Status
+	if slices.ContainsFunc(s.Members, func(m uiapi.Member) bool { return m.ID == from.ID && m.Answers }) {
+		return // the reporting member has these links already
 	}
 	for _, to := range other.Members {
 		l, known := other.Links.Find(from.ID, to.ID), s.Links.Find(from.ID, to.ID).State
-		addsNothing := !older && responds(from.ID) || older && to.Answers && known != ""
-		switch {
-		case to.ID == from.ID, addsNothing, known == uiapi.LinkDown:
+		if l.State == "" || known == uiapi.LinkDown {
 			continue
-		case older && to.Answers:
-			l = uiapi.Link{From: from.ID, To: to.ID, State: uiapi.LinkUp}
-		case older:
-			l = uiapi.Link{From: from.ID, To: to.ID, State: uiapi.LinkDown}
 		}
 		s.Links = append(slices.DeleteFunc(s.Links, func(old uiapi.Link) bool { return old.From == l.From && old.To == l.To }), l)
-		if l.State == uiapi.LinkDown && responds(from.ID) && responds(to.ID) {
-			v.add(partition(from.Name, "cannot connect to "+to.Name+"."))
-			if s.State != uiapi.Down {
-				s.Meaning = "A link is broken, so check `quorumctl status --can-stop` before you stop a member."
-			}
-		}
 	}
 }
 
@@ -142,17 +129,15 @@ func byRank(reporters []Witness) []Witness {
 	})
 }
 
-// rank prefers a member that has a leader, then one that reaches more members, then one that knows links and zones, which older builds
-// do not, then the leader itself.
+// rank prefers a member that has a leader, then one that reaches more members, then the leader itself.
 func rank(s uiapi.ClusterStatus) []int {
-	facts := min(1, len(s.Links)) + min(1, len(s.Zones))
 	switch {
 	case s.Leader == nil:
-		return []int{0, reachable(s), facts, 0}
+		return []int{0, reachable(s), 0}
 	case s.Leader.Name == s.Self:
-		return []int{1, reachable(s), facts, 1}
+		return []int{1, reachable(s), 1}
 	}
-	return []int{1, reachable(s), facts, 0}
+	return []int{1, reachable(s), 0}
 }
 
 func reachable(s uiapi.ClusterStatus) (n int) {

@@ -24,7 +24,7 @@ type graph struct {
 
 func newGraph(s *uiapi.ClusterStatus, stopped []string, e evidence) graph {
 	dials := func(from, to uiapi.Member) bool {
-		state := s.Links.Find(from.ID, to.ID).State // an older release reports none, and is judged on its other facts
+		state := s.Links.Find(from.ID, to.ID).State // a status without links describes a layout
 		return state != uiapi.LinkDown && (state != uiapi.LinkUnknown || e == possible)
 	}
 	g := graph{leader: slices.IndexFunc(s.Members, func(m uiapi.Member) bool { return m.Leads && m.Answers })}

@@ -27,14 +27,14 @@ type Result struct {
 	Reason string
 }
 
-// CanStop reports whether the cluster would keep committing without the given members. The report may come from any release.
+// CanStop reports whether the cluster would keep committing without the given members.
 func CanStop(r *diagrpc.Report, ids ...string) Result {
-	s := currentStatus(r)
-	leaderStops := slices.ContainsFunc(s.Members, func(m uiapi.Member) bool { return m.Leads && slices.Contains(ids, m.ID) })
-	lacksLinks := len(s.Links) < len(s.Members)*(len(s.Members)-1)
+	s := &r.Status
+	if len(s.Links) < len(s.Members)*(len(s.Members)-1) {
+		return Result{Unknown, "the members do not report their links: use the quorumctl of their release"}
+	}
 	for _, f := range r.Findings {
-		// The first two leave open who the voters are. The third is all that an older release says about its links.
-		if f.Rule == "split-cluster" || f.Rule == "membership-change" || f.Rule == "partition" && lacksLinks && leaderStops {
+		if f.Rule == "split-cluster" || f.Rule == "membership-change" { // these leave open who the voters are
 			return Result{Unknown, "`quorumctl doctor` reports the problem " + f.Rule}
 		}
 	}

@@ -75,28 +75,11 @@ func TestReasons(t *testing.T) {
 	}
 }
 
-func TestOlderReleases(t *testing.T) {
-	for what, c := range map[string]struct {
-		change func(*uiapi.Member)
-		want   string
-	}{
-		"entries in flight": {func(m *uiapi.Member) { m.Behind = 20 }, "abc"},
-		"far behind":        {func(m *uiapi.Member) { m.Behind = 5000 }, "c"},
-		"unreachable":       {func(m *uiapi.Member) { m.Answers = false }, "c"},
-		"starting":          {func(m *uiapi.Member) { m.Ready = false }, "c"},
-		"stalled":           {func(m *uiapi.Member) { m.Problems = []string{"disk stalled for 2.0 s"} }, "c"},
-	} {
-		r := report("BBB", "")
-		r.ElectionTimeout, r.Status.Links, r.Status.Members[0].Leads = 0, nil, true
-		c.change(&r.Status.Members[2])
-		if got := stoppable(r); got != c.want {
-			t.Errorf("0.1.0, %s: %q can be stopped, want %q", what, got, c.want)
-		}
-	}
+func TestReportWithoutLinksApprovesNoStop(t *testing.T) {
 	r := report("LFF", "")
-	r.Status.Links, r.Findings = nil, []diagrpc.Finding{{Rule: "partition"}}
-	if got := stoppable(r); got != "bc" {
-		t.Errorf("0.2.0 with a broken link: %q can be stopped", got)
+	r.Status.Links = nil
+	if got := stoppable(r); got != "" {
+		t.Errorf("%q can be stopped", got)
 	}
 }
 

@@ -41,7 +41,7 @@ func (n *Newcomer) mayFound(ctx context.Context) (begun bool, why error) {
 	for i, err := range answers {
 		switch status.Code(err) {
 		case codes.OK:
-		case codes.FailedPrecondition, codes.Unimplemented: // the latter from an earlier version, or from somebody else
+		case codes.FailedPrecondition, codes.Unimplemented: // the latter from a server that is not a member, which the join then reports
 			return true, nil
 		default:
 			open = append(open, fmt.Sprintf("%s: %s", n.Founding.Others[i][0], text(err)))

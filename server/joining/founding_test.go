@@ -50,7 +50,7 @@ func TestMayFound(t *testing.T) {
 		return serve(t, n.Register)
 	}
 	fresh, begun := empty(cluster), answers(status.Error(codes.FailedPrecondition, "the cluster has begun"))
-	earlier := serve(t, func(s *grpc.Server) { peerpb.RegisterPeerServer(s, peerpb.UnimplementedPeerServer{}) })
+	other := serve(t, func(s *grpc.Server) { peerpb.RegisterPeerServer(s, peerpb.UnimplementedPeerServer{}) })
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func TestMayFound(t *testing.T) {
 		{"one founds another cluster", [][]string{{fresh}, {empty(cluster + 1)}}, false, "this peer is not bootstrapping the same cluster"},
 		{"one only joins", [][]string{{empty(0)}}, false, "this peer is not bootstrapping the same cluster"},
 		{"one has a history", [][]string{{fresh}, {away}, {begun}}, true, ""},
-		{"one is of an earlier version", [][]string{{fresh}, {earlier}}, true, ""},
+		{"one is another kind of server", [][]string{{fresh}, {other}}, true, ""},
 	} {
 		n := &Newcomer{Peer: transport.NewNewcomer(nil), Founding: &Founding{Cluster: cluster, Member: 1, Others: c.others}}
 		begun, err := n.mayFound(t.Context())

@@ -110,7 +110,7 @@ func (t *simple) issuedWithin(d time.Duration, c claim) bool {
 	return t.issuerTime(c.member).Sub(time.Unix(c.issued, 0)).Abs() <= d
 }
 
-// issuerTime falls back on this member's clock if the issuer runs an earlier build, or has not responded since this member started.
+// issuerTime falls back on this member's clock if the issuer has not responded since this member started.
 func (t *simple) issuerTime(member uint64) time.Time {
 	if t.wallOf != nil {
 		if wall, ok := t.wallOf(member); ok {

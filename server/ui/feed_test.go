@@ -16,7 +16,7 @@ import (
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
-// fakeMember is n1 of three. n2 has an earlier build, and n3 is not there.
+// fakeMember is n1 of three. n2 responds, and n3 is not there.
 type fakeMember struct{ Member }
 
 func (fakeMember) Status() raftnode.Status { return raftnode.Status{MemberID: 1, Leader: 1, Term: 2} }
@@ -31,12 +31,12 @@ func (fakeMember) Members() []apply.Member {
 }
 
 func (fakeMember) Account() *peerpb.Account {
-	return &peerpb.Account{Member: 1, Leader: 1, Term: 2, Ready: true, Load: &peerpb.Load{}}
+	return &peerpb.Account{Member: 1, Leader: 1, Term: 2, Ready: true, Load: &peerpb.Load{}, Time: time.Now().UnixMilli()}
 }
 
 func (fakeMember) Ask(_ context.Context, member uint64, _ *peerpb.TellRequest) (*peerpb.Account, error) {
 	if member == 2 {
-		return nil, status.Error(codes.Unimplemented, "unknown method Tell")
+		return &peerpb.Account{Member: 2, Leader: 1, Term: 2, Ready: true, Time: time.Now().UnixMilli()}, nil
 	}
 	return nil, status.Error(codes.Unavailable, "there is no connection to it")
 }
@@ -72,7 +72,7 @@ func TestFeed(t *testing.T) {
 			t.Fatalf("%+v", p)
 		}
 		if n1, n2, n3 := p.Members[0], p.Members[1], p.Members[2]; n1.URL != "http://n1:2379/ui/" || !n1.Leads || !n1.Ready ||
-			!n2.Answers || !n2.Earlier || n2.URL != "" || n3.Answers || n3.Silent == 0 {
+			!n2.Answers || !n2.Ready || n2.URL != "" || n3.Answers || n3.Silent == 0 {
 			t.Errorf("%+v", p.Members)
 		}
 	}

@@ -521,7 +521,7 @@ func (x *PingRequest) GetPadding() []byte {
 type PingResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Newcomer      []byte                 `protobuf:"bytes,1,opt,name=newcomer,proto3" json:"newcomer,omitempty"` // the token of a process that wants to become a member; members have none
-	Report        *Report                `protobuf:"bytes,2,opt,name=report,proto3" json:"report,omitempty"`     // absent in older builds
+	Report        *Report                `protobuf:"bytes,2,opt,name=report,proto3" json:"report,omitempty"`     // absent from a member that has just started
 	Member        uint64                 `protobuf:"fixed64,3,opt,name=member,proto3" json:"member,omitempty"`   // that responds; 0 from a newcomer, and from releases before 0.4.0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -793,7 +793,7 @@ type IntroduceResponse struct {
 	Cluster       uint64                 `protobuf:"fixed64,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Level         uint32                 `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`                   // of the replicated state
 	Members       []*Listed              `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`                // by a linearizable read, in order of ids
-	Supersedes    []uint64               `protobuf:"fixed64,4,rep,packed,name=supersedes,proto3" json:"supersedes,omitempty"` // the clusters that this cluster has replaced; older builds send none
+	Supersedes    []uint64               `protobuf:"fixed64,4,rep,packed,name=supersedes,proto3" json:"supersedes,omitempty"` // the clusters that this cluster has replaced
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1195,45 +1195,44 @@ func (x *TellRequest) GetLeases() []int64 {
 
 // Account is what a member says of itself. Times are in milliseconds since 1970.
 type Account struct {
-	state        protoimpl.MessageState `protogen:"open.v1"`
-	Member       uint64                 `protobuf:"fixed64,1,opt,name=member,proto3" json:"member,omitempty"`
-	Version      string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"` // of the build
-	Started      int64                  `protobuf:"varint,3,opt,name=started,proto3" json:"started,omitempty"`
-	Leader       uint64                 `protobuf:"fixed64,4,opt,name=leader,proto3" json:"leader,omitempty"` // 0: none is known
-	Term         uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
-	LeaderSince  int64                  `protobuf:"varint,6,opt,name=leader_since,json=leaderSince,proto3" json:"leader_since,omitempty"` // when this member first knew that leader in that term
-	Commit       uint64                 `protobuf:"varint,7,opt,name=commit,proto3" json:"commit,omitempty"`
-	Applied      uint64                 `protobuf:"varint,8,opt,name=applied,proto3" json:"applied,omitempty"`
-	Learner      bool                   `protobuf:"varint,9,opt,name=learner,proto3" json:"learner,omitempty"`
-	Ready        bool                   `protobuf:"varint,10,opt,name=ready,proto3" json:"ready,omitempty"` // it serves reads
-	Problems     []string               `protobuf:"bytes,11,rep,name=problems,proto3" json:"problems,omitempty"`
-	Certificates []*CertificateEnd      `protobuf:"bytes,12,rep,name=certificates,proto3" json:"certificates,omitempty"`
-	FileBytes    int64                  `protobuf:"varint,13,opt,name=file_bytes,json=fileBytes,proto3" json:"file_bytes,omitempty"` // of the state file
-	DiskFree     uint64                 `protobuf:"varint,14,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`
-	DiskSize     uint64                 `protobuf:"varint,15,opt,name=disk_size,json=diskSize,proto3" json:"disk_size,omitempty"` // 0: unknown
-	Load         *Load                  `protobuf:"bytes,16,opt,name=load,proto3" json:"load,omitempty"`                          // since the start
-	Hour         []*Load                `protobuf:"bytes,17,rep,name=hour,proto3" json:"hour,omitempty"`                          // in order of time, without the present slot
-	Events       []*Event               `protobuf:"bytes,18,rep,name=events,proto3" json:"events,omitempty"`                      // in order of time
-	Silent       []*Silence             `protobuf:"bytes,19,rep,name=silent,proto3" json:"silent,omitempty"`                      // whom it does not hear, if it leads
-	Busiest      []*Busy                `protobuf:"bytes,20,rep,name=busiest,proto3" json:"busiest,omitempty"`
-	QuotaUsed    int64                  `protobuf:"varint,21,opt,name=quota_used,json=quotaUsed,proto3" json:"quota_used,omitempty"` // bytes that count towards the quota
-	Quota        int64                  `protobuf:"varint,22,opt,name=quota,proto3" json:"quota,omitempty"`                          // 0: no limit, or an older build
-	Keys         int64                  `protobuf:"varint,23,opt,name=keys,proto3" json:"keys,omitempty"`
-	Revision     int64                  `protobuf:"varint,24,opt,name=revision,proto3" json:"revision,omitempty"` // 0: the member has no state to serve, or is an older build
-	Vitals       *Vitals                `protobuf:"bytes,30,opt,name=vitals,proto3" json:"vitals,omitempty"`      // absent in older builds
-	Renewals     []*Renewal             `protobuf:"bytes,40,rep,name=renewals,proto3" json:"renewals,omitempty"`
-	// Older builds send none of the following fields.
-	TypedProblems  []*Problem       `protobuf:"bytes,41,rep,name=typed_problems,json=typedProblems,proto3" json:"typed_problems,omitempty"` // the same as problems
-	Obstacle       Obstacle         `protobuf:"varint,42,opt,name=obstacle,proto3,enum=quorumkv.peer.v1.Obstacle" json:"obstacle,omitempty"`
-	Lagging        map[uint64]int64 `protobuf:"bytes,43,rep,name=lagging,proto3" json:"lagging,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // from a leader: the members that do not keep up, and for how many seconds
-	Time           int64            `protobuf:"varint,44,opt,name=time,proto3" json:"time,omitempty"`                                                                                   // when this message was made
-	Cluster        uint64           `protobuf:"fixed64,50,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Supersedes     []uint64         `protobuf:"fixed64,51,rep,packed,name=supersedes,proto3" json:"supersedes,omitempty"` // as in IntroduceResponse
-	Zone           string           `protobuf:"bytes,52,opt,name=zone,proto3" json:"zone,omitempty"`
-	LeaderPriority *uint32          `protobuf:"varint,53,opt,name=leader_priority,json=leaderPriority,proto3,oneof" json:"leader_priority,omitempty"`
-	NoSpace        bool             `protobuf:"varint,54,opt,name=no_space,json=noSpace,proto3" json:"no_space,omitempty"`    // a NOSPACE alarm is active in this member's state
-	LastTerm       uint64           `protobuf:"varint,55,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"` // of the last entry in the WAL
-	LastIndex      uint64           `protobuf:"varint,56,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Member         uint64                 `protobuf:"fixed64,1,opt,name=member,proto3" json:"member,omitempty"`
+	Version        string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"` // of the build
+	Started        int64                  `protobuf:"varint,3,opt,name=started,proto3" json:"started,omitempty"`
+	Leader         uint64                 `protobuf:"fixed64,4,opt,name=leader,proto3" json:"leader,omitempty"` // 0: none is known
+	Term           uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	LeaderSince    int64                  `protobuf:"varint,6,opt,name=leader_since,json=leaderSince,proto3" json:"leader_since,omitempty"` // when this member first knew that leader in that term
+	Commit         uint64                 `protobuf:"varint,7,opt,name=commit,proto3" json:"commit,omitempty"`
+	Applied        uint64                 `protobuf:"varint,8,opt,name=applied,proto3" json:"applied,omitempty"`
+	Learner        bool                   `protobuf:"varint,9,opt,name=learner,proto3" json:"learner,omitempty"`
+	Ready          bool                   `protobuf:"varint,10,opt,name=ready,proto3" json:"ready,omitempty"` // it serves reads
+	Problems       []string               `protobuf:"bytes,11,rep,name=problems,proto3" json:"problems,omitempty"`
+	Certificates   []*CertificateEnd      `protobuf:"bytes,12,rep,name=certificates,proto3" json:"certificates,omitempty"`
+	FileBytes      int64                  `protobuf:"varint,13,opt,name=file_bytes,json=fileBytes,proto3" json:"file_bytes,omitempty"` // of the state file
+	DiskFree       uint64                 `protobuf:"varint,14,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`
+	DiskSize       uint64                 `protobuf:"varint,15,opt,name=disk_size,json=diskSize,proto3" json:"disk_size,omitempty"` // 0: unknown
+	Load           *Load                  `protobuf:"bytes,16,opt,name=load,proto3" json:"load,omitempty"`                          // since the start
+	Hour           []*Load                `protobuf:"bytes,17,rep,name=hour,proto3" json:"hour,omitempty"`                          // in order of time, without the present slot
+	Events         []*Event               `protobuf:"bytes,18,rep,name=events,proto3" json:"events,omitempty"`                      // in order of time
+	Silent         []*Silence             `protobuf:"bytes,19,rep,name=silent,proto3" json:"silent,omitempty"`                      // whom it does not hear, if it leads
+	Busiest        []*Busy                `protobuf:"bytes,20,rep,name=busiest,proto3" json:"busiest,omitempty"`
+	QuotaUsed      int64                  `protobuf:"varint,21,opt,name=quota_used,json=quotaUsed,proto3" json:"quota_used,omitempty"` // bytes that count towards the quota
+	Quota          int64                  `protobuf:"varint,22,opt,name=quota,proto3" json:"quota,omitempty"`                          // 0: no limit
+	Keys           int64                  `protobuf:"varint,23,opt,name=keys,proto3" json:"keys,omitempty"`
+	Revision       int64                  `protobuf:"varint,24,opt,name=revision,proto3" json:"revision,omitempty"` // 0: the member has no state to serve
+	Vitals         *Vitals                `protobuf:"bytes,30,opt,name=vitals,proto3" json:"vitals,omitempty"`
+	Renewals       []*Renewal             `protobuf:"bytes,40,rep,name=renewals,proto3" json:"renewals,omitempty"`
+	TypedProblems  []*Problem             `protobuf:"bytes,41,rep,name=typed_problems,json=typedProblems,proto3" json:"typed_problems,omitempty"` // the same as problems
+	Obstacle       Obstacle               `protobuf:"varint,42,opt,name=obstacle,proto3,enum=quorumkv.peer.v1.Obstacle" json:"obstacle,omitempty"`
+	Lagging        map[uint64]int64       `protobuf:"bytes,43,rep,name=lagging,proto3" json:"lagging,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // from a leader: the members that do not keep up, and for how many seconds
+	Time           int64                  `protobuf:"varint,44,opt,name=time,proto3" json:"time,omitempty"`                                                                                   // when this message was made
+	Cluster        uint64                 `protobuf:"fixed64,50,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Supersedes     []uint64               `protobuf:"fixed64,51,rep,packed,name=supersedes,proto3" json:"supersedes,omitempty"` // as in IntroduceResponse
+	Zone           string                 `protobuf:"bytes,52,opt,name=zone,proto3" json:"zone,omitempty"`
+	LeaderPriority *uint32                `protobuf:"varint,53,opt,name=leader_priority,json=leaderPriority,proto3,oneof" json:"leader_priority,omitempty"`
+	NoSpace        bool                   `protobuf:"varint,54,opt,name=no_space,json=noSpace,proto3" json:"no_space,omitempty"`    // a NOSPACE alarm is active in this member's state
+	LastTerm       uint64                 `protobuf:"varint,55,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"` // of the last entry in the WAL
+	LastIndex      uint64                 `protobuf:"varint,56,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1591,7 +1590,7 @@ type Vitals struct {
 	AutoCompaction  bool                   `protobuf:"varint,6,opt,name=auto_compaction,json=autoCompaction,proto3" json:"auto_compaction,omitempty"`
 	CompactRevision int64                  `protobuf:"varint,7,opt,name=compact_revision,json=compactRevision,proto3" json:"compact_revision,omitempty"` // not positive before the first compaction
 	LastCompaction  int64                  `protobuf:"varint,8,opt,name=last_compaction,json=lastCompaction,proto3" json:"last_compaction,omitempty"`    // 0: none since the start
-	// These lists classify texts of Account.problems for older builds.
+	// Fields 9 to 11 are no longer sent; see Account.typed_problems.
 	CertificateProblems []string         `protobuf:"bytes,9,rep,name=certificate_problems,json=certificateProblems,proto3" json:"certificate_problems,omitempty"`
 	CertificateWarnings []string         `protobuf:"bytes,10,rep,name=certificate_warnings,json=certificateWarnings,proto3" json:"certificate_warnings,omitempty"`
 	Corruption          []string         `protobuf:"bytes,11,rep,name=corruption,proto3" json:"corruption,omitempty"`
@@ -2206,7 +2205,7 @@ type CertificateEnd struct {
 	Side          string                 `protobuf:"bytes,1,opt,name=side,proto3" json:"side,omitempty"` // client or peer
 	What          string                 `protobuf:"bytes,2,opt,name=what,proto3" json:"what,omitempty"`
 	End           int64                  `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`
-	WarnFrom      int64                  `protobuf:"varint,4,opt,name=warn_from,json=warnFrom,proto3" json:"warn_from,omitempty"` // when the member starts to warn; 0: an older build, which warns 14 days before the end
+	WarnFrom      int64                  `protobuf:"varint,4,opt,name=warn_from,json=warnFrom,proto3" json:"warn_from,omitempty"` // when the member starts to warn
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2276,7 +2275,7 @@ type Load struct {
 	Slot          int64                  `protobuf:"varint,1,opt,name=slot,proto3" json:"slot,omitempty"` // number of the slot of time, since 1970; 0: not of a slot
 	Reads         []uint64               `protobuf:"varint,2,rep,packed,name=reads,proto3" json:"reads,omitempty"`
 	Writes        []uint64               `protobuf:"varint,3,rep,packed,name=writes,proto3" json:"writes,omitempty"`
-	Failed        uint64                 `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`                            // reads and writes that returned an error; older builds count them in reads and writes instead
+	Failed        uint64                 `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`                            // reads and writes that returned an error
 	WalSyncs      []uint64               `protobuf:"varint,5,rep,packed,name=wal_syncs,json=walSyncs,proto3" json:"wal_syncs,omitempty"` // WAL appends including the fsync; not in the slots of the last hour
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2431,17 +2430,17 @@ type Message struct {
 	//	*Message_LogPiece
 	//	*Message_Committed
 	Body          isMessage_Body `protobuf_oneof:"body"`
-	Obstacle      Obstacle       `protobuf:"varint,18,opt,name=obstacle,proto3,enum=quorumkv.peer.v1.Obstacle" json:"obstacle,omitempty"` // with a heartbeat: what the leader knows to block the receiver's writes; older builds ignore it
+	Obstacle      Obstacle       `protobuf:"varint,18,opt,name=obstacle,proto3,enum=quorumkv.peer.v1.Obstacle" json:"obstacle,omitempty"` // with a heartbeat: what the leader knows to block the receiver's writes
 	Dispensable   bool           `protobuf:"varint,19,opt,name=dispensable,proto3" json:"dispensable,omitempty"`                          // with a heartbeat: the other voters have a quorum that keeps up and has disk space
 	LowOnSpace    bool           `protobuf:"varint,20,opt,name=low_on_space,json=lowOnSpace,proto3" json:"low_on_space,omitempty"`        // with a heartbeat response
 	Busy          bool           `protobuf:"varint,21,opt,name=busy,proto3" json:"busy,omitempty"`                                        // with a heartbeat response: the sender still has entries or a snapshot to store or apply
 	LeftBehind    bool           `protobuf:"varint,22,opt,name=left_behind,json=leftBehind,proto3" json:"left_behind,omitempty"`          // with a heartbeat: the cluster makes progress without the receiver
 	ResignedTerm  uint64         `protobuf:"varint,23,opt,name=resigned_term,json=resignedTerm,proto3" json:"resigned_term,omitempty"`    // with a Raft message: the last term whose leader has resigned, as far as the sender knows
 	Manual        bool           `protobuf:"varint,24,opt,name=manual,proto3" json:"manual,omitempty"`                                    // with MsgTimeoutNow: an operator has requested the transfer
-	Condition     *Condition     `protobuf:"bytes,25,opt,name=condition,proto3" json:"condition,omitempty"`                               // with a heartbeat or its response; absent in older builds
+	Condition     *Condition     `protobuf:"bytes,25,opt,name=condition,proto3" json:"condition,omitempty"`                               // with a heartbeat or its response; absent before the sender's first tick
 	Forwarded     uint64         `protobuf:"varint,26,opt,name=forwarded,proto3" json:"forwarded,omitempty"`                              // with a heartbeat: the highest Forward.sequence that has arrived from the receiver
 	SlowAlone     bool           `protobuf:"varint,27,opt,name=slow_alone,json=slowAlone,proto3" json:"slow_alone,omitempty"`             // with a Raft message to the leader: it responds slowly to the sender's pings, and a quorum does not
-	OwnsAlarms    bool           `protobuf:"varint,28,opt,name=owns_alarms,json=ownsAlarms,proto3" json:"owns_alarms,omitempty"`          // with a heartbeat: the leader raises and clears the receiver's NOSPACE alarm; older builds leave that to the receiver
+	OwnsAlarms    bool           `protobuf:"varint,28,opt,name=owns_alarms,json=ownsAlarms,proto3" json:"owns_alarms,omitempty"`          // with a heartbeat: the leader raises and clears the receiver's NOSPACE alarm; always set, because releases up to 0.5.0 read it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2814,7 +2813,7 @@ type Condition struct {
 	CanLead       bool                   `protobuf:"varint,6,opt,name=can_lead,json=canLead,proto3" json:"can_lead,omitempty"`
 	CommitsLate   bool                   `protobuf:"varint,7,opt,name=commits_late,json=commitsLate,proto3" json:"commits_late,omitempty"`    // from a leader: its entries wait for a quorum
 	ForwardsLate  bool                   `protobuf:"varint,8,opt,name=forwards_late,json=forwardsLate,proto3" json:"forwards_late,omitempty"` // from a follower: the leader does not receive its writes
-	Durable       uint64                 `protobuf:"varint,9,opt,name=durable,proto3" json:"durable,omitempty"`                               // the last index in the sender's WAL; 0 from 0.3.1 and earlier
+	Durable       uint64                 `protobuf:"varint,9,opt,name=durable,proto3" json:"durable,omitempty"`                               // the last index in the sender's WAL
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2979,8 +2978,8 @@ type Forward struct {
 	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // of the sender's boot: with the sender and a counter it is the id of a command
 	Counters      []uint64               `protobuf:"varint,3,rep,packed,name=counters,proto3" json:"counters,omitempty"`
 	Requests      [][]byte               `protobuf:"bytes,4,rep,name=requests,proto3" json:"requests,omitempty"`  // one for each counter: an etcdserverpb.InternalRaftRequest, encoded
-	Term          uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`         // the only term in which the receiver may accept the commands; 0 from builds before 0.2.1
-	Sequence      uint64                 `protobuf:"varint,6,opt,name=sequence,proto3" json:"sequence,omitempty"` // counts the messages of this boot; 0 from older builds
+	Term          uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`         // the only term in which the receiver may accept the commands
+	Sequence      uint64                 `protobuf:"varint,6,opt,name=sequence,proto3" json:"sequence,omitempty"` // counts the messages of this boot
 	Padding       []byte                 `protobuf:"bytes,7,opt,name=padding,proto3" json:"padding,omitempty"`    // of a message without commands, which tests the link
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3118,7 +3117,7 @@ type SnapshotFetch struct {
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	Offset        uint64                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
-	Stream        uint64                 `protobuf:"fixed64,4,opt,name=stream,proto3" json:"stream,omitempty"` // as in the chunks so far; 0 before the first chunk, and from older builds
+	Stream        uint64                 `protobuf:"fixed64,4,opt,name=stream,proto3" json:"stream,omitempty"` // as in the chunks so far; 0 before the first chunk
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3191,7 +3190,7 @@ type SnapshotChunk struct {
 	Total         uint64                 `protobuf:"varint,5,opt,name=total,proto3" json:"total,omitempty"` // bytes of the whole snapshot file
 	Data          []byte                 `protobuf:"bytes,6,opt,name=data,proto3" json:"data,omitempty"`
 	Crc           uint32                 `protobuf:"fixed32,7,opt,name=crc,proto3" json:"crc,omitempty"`       // CRC-32C of data
-	Stream        uint64                 `protobuf:"fixed64,8,opt,name=stream,proto3" json:"stream,omitempty"` // tells two transfers of the same index apart, whose bytes can differ; 0 from older builds
+	Stream        uint64                 `protobuf:"fixed64,8,opt,name=stream,proto3" json:"stream,omitempty"` // tells two transfers of the same index apart, whose bytes can differ
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3290,7 +3289,7 @@ type SnapshotFailed struct {
 	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	Damaged       bool                   `protobuf:"varint,4,opt,name=damaged,proto3" json:"damaged,omitempty"` // from the fetcher: all of it came, and it is damaged. The sender should look at its own state
-	Stream        uint64                 `protobuf:"fixed64,5,opt,name=stream,proto3" json:"stream,omitempty"`  // that has failed; 0 before the first chunk, and from older builds
+	Stream        uint64                 `protobuf:"fixed64,5,opt,name=stream,proto3" json:"stream,omitempty"`  // that has failed; 0 before the first chunk
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

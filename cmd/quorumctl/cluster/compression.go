@@ -82,7 +82,7 @@ func runCompression(run *program.Run, cmd *cobra.Command, args []string, call fu
 	switch {
 	case status.Code(err) == codes.Unimplemented:
 		return exit.Errorf(exit.Failure, "the server does not support compression").
-			Hint("it is etcd or an older QuorumKV: upgrade all members first")
+			Hint("it may be etcd: check --endpoints")
 	case err != nil:
 		return s.Explain(rpctypes.Error(err))
 	}

@@ -67,8 +67,7 @@ func removeDead(run *program.Run, cmd *cobra.Command, token string) error {
 		id := leader.status.GetLeader()
 		return exit.Errorf(exit.Failure, "the leader, member %x (%s), does not report unreachable members",
 			id, memberOf(members, id).GetName()).
-			Hint("the leader runs etcd or an older QuorumKV; upgrade it, or transfer leadership to a newer member with " +
-				"`quorumctl move-leader`").
+			Hint("the leader may be etcd, which does not report them").
 			Hint("to remove a member that you know to be dead: quorumctl member remove <member-id>")
 	}
 	report := newDeadReport(leader, members)

@@ -31,7 +31,13 @@ func (d diagnostics) Diagnose(ctx context.Context, _ *diagrpc.DiagnoseRequest) (
 	r := &diagrpc.Report{Findings: []diagrpc.Finding{}}
 	r.Status.State, r.Status.Headline, r.Status.Meaning = uiapi.Well, "The cluster is healthy", "All 3 members are reachable."
 	r.Status.Leader = &uiapi.Leader{Name: "n1"}
-	for _, name := range []string{"n1", "n2", "n3"} {
+	names := []string{"n1", "n2", "n3"}
+	for _, name := range names {
+		for _, peer := range names {
+			if peer != name {
+				r.Status.Links = append(r.Status.Links, uiapi.Link{From: name, To: peer, State: uiapi.LinkUp})
+			}
+		}
 		r.Status.Members = append(r.Status.Members, uiapi.Member{ID: name, Name: name, Leads: name == "n1", Votes: true, Answers: true, KeepsUp: true})
 	}
 	alarms, err := d.maintenance.Alarm(ctx, &pb.AlarmRequest{})

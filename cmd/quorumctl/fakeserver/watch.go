@@ -170,9 +170,8 @@ func serveMetrics(t *testing.T, l net.Listener) net.Listener {
 			io.WriteString(w, "event: page\ndata: {\"inside\":true}\n\n")
 			io.WriteString(w, "event: picture\ndata: {\"headline\":\"All is well\",\"reads\":{\"perSecond\":1},\"writes\":{\"perSecond\":2}}\n\n")
 			io.WriteString(w, "event: hour\ndata: {\"reads\":[1]}\n\n")
-		case "/ui/busiest", "/ui/watches":
-			io.WriteString(w, "[]")
-		case "/ui/leases", "/ui/keys", "/ui/history":
+			io.WriteString(w, "event: clients\ndata: {\"busiest\":[],\"leases\":{},\"watches\":[]}\n\n")
+		case "/ui/keys", "/ui/history":
 			io.WriteString(w, "{}")
 		default:
 			io.WriteString(w, "# TYPE process_resident_memory_bytes gauge\nprocess_resident_memory_bytes 2.5165824e+07\n")

@@ -23,6 +23,13 @@ func zonedStatus(layout string) uiapi.ClusterStatus {
 			ID: fmt.Sprint("f", i+1), Name: fmt.Sprint("n", i+1), Zone: zone, Leads: i == 0, Votes: true, Answers: true, Ready: true, KeepsUp: true,
 		})
 	}
+	for _, from := range s.Members {
+		for _, to := range s.Members {
+			if from.ID != to.ID {
+				s.Links = append(s.Links, uiapi.Link{From: from.ID, To: to.ID, State: uiapi.LinkUp})
+			}
+		}
+	}
 	return s
 }
 

@@ -2,8 +2,6 @@ package top
 
 import (
 	"cmp"
-	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -14,56 +12,11 @@ import (
 )
 
 const (
-	// clientsEvery is as seldom as on the page. The member looks at each lease, so many of them make the pause longer.
-	clientsEvery  = 10 * time.Second
-	pausePerLease = 100 * time.Millisecond
 	// namesInCell is how many keys or waiting clients a row names.
 	namesInCell = 3
 	// shownSlowRequests leaves room for the other sections. The JSON output has all.
 	shownSlowRequests = 5
 )
-
-// pollClients calls show with what clients do, again and again, until that fails or the member does.
-func (m *member) pollClients(ctx context.Context, show func(*uiapi.Clients)) error {
-	for {
-		_, c, err := m.clients(ctx)
-		if err != nil {
-			return err
-		}
-		show(c)
-		pause := clientsEvery
-		if c.Leases != nil {
-			pause = max(pause, time.Duration(len(c.Leases.Leases))*pausePerLease)
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-}
-
-// clients returns the parts that the user may see, also as one JSON object.
-func (m *member) clients(ctx context.Context) (json.RawMessage, *uiapi.Clients, error) {
-	parts := map[string]json.RawMessage{}
-	for _, name := range []string{"busiest", "leases", "watches"} {
-		var part json.RawMessage
-		err := m.ask(ctx, name, nil, &part)
-		if forbidden(err) {
-			continue
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-		parts[name] = part
-	}
-	data, err := json.Marshal(parts)
-	if err != nil {
-		return nil, nil, err
-	}
-	c := new(uiapi.Clients)
-	return data, c, decode(data, c)
-}
 
 // writeClients begins with what is short: a screen may have no room for all leases.
 func writeClients(s *sheet, c *uiapi.Clients, n notation) {
@@ -102,7 +55,7 @@ func writeClients(s *sheet, c *uiapi.Clients, n notation) {
 		}
 	}
 	section("Busiest keys, per second", "busiest", c.Busiest != nil, busiest, "PREFIX", "READS", "WRITES", "READ", "WRITTEN")
-	if len(c.Slow) > 0 { // older members report none
+	if len(c.Slow) > 0 {
 		s.sayIn(strong, "Slow requests on this member (latest %d):", min(len(c.Slow), shownSlowRequests))
 		s.table(slowRows(c.Slow), "TIME", "TOOK", "MOSTLY IN", "CLIENT", "USER", "REQUEST")
 	}

@@ -116,7 +116,7 @@ func explain(s *connection.Session, err error) error {
 	case errors.Is(err, errOnlyOverview), refusal.Code == http.StatusMethodNotAllowed:
 		f.Hint("pass a client URL to --endpoints, not a metrics URL")
 	case refusal.Code == http.StatusNotFound:
-		f.Hint("the member runs an older version or etcd, or was started with --enable-ui=false; see `quorumctl endpoint status " +
+		f.Hint("the member runs etcd, or was started with --enable-ui=false; see `quorumctl endpoint status " +
 			"--cluster -w table`")
 	}
 	if len(f.Hints) == 0 {

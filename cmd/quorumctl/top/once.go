@@ -60,15 +60,12 @@ func overviewOnce(set connection.Settings) func(context.Context, *member, *sheet
 	}
 }
 
-// errNoClients says that a stream will have none: the member is of an earlier build.
-var errNoClients = errors.New("the stream has no clients")
-
-// clientsOnce prefers the stream, which also without a majority has what the member knows by itself.
+// clientsOnce uses the stream, which also without a majority has what the member knows by itself.
 func clientsOnce(ctx context.Context, m *member, s *sheet) (data any, err error) {
 	err = m.follow(ctx, true, func(n news) error {
 		switch {
-		case !n.can.Clients:
-			return errNoClients
+		case !n.can.Inside:
+			return errOnlyOverview
 		case n.clients == nil:
 			return nil
 		}
@@ -76,13 +73,6 @@ func clientsOnce(ctx context.Context, m *member, s *sheet) (data any, err error)
 		writeClients(s, n.clients, exact)
 		return errEnough
 	})
-	if !errors.Is(err, errNoClients) {
-		return data, err
-	}
-	data, c, err := m.clients(ctx)
-	if err == nil {
-		writeClients(s, c, exact)
-	}
 	return data, err
 }
 

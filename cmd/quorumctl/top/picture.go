@@ -65,7 +65,7 @@ func writeStatus(s *sheet, p *uiapi.ClusterStatus, last *uiapi.Hour, now time.Ti
 	writeHour(s, last, n)
 }
 
-// writeStore writes nothing for older members, which do not report on their store.
+// writeStore writes nothing for a member that has no state to serve.
 func writeStore(s *sheet, store *uiapi.Store) {
 	if store != nil {
 		s.say("%s, %s, revision %d.", quotaText(store), display.Count(store.Keys, "key"), store.Revision)
@@ -93,11 +93,8 @@ func shortVersion(version string) string {
 	return version
 }
 
-// connectedTo names the reporting member with its versions. Older members do not report them.
+// connectedTo names the reporting member with its versions.
 func connectedTo(p *uiapi.ClusterStatus) string {
-	if p.Version == "" {
-		return p.Self
-	}
 	return fmt.Sprintf("%s (QuorumKV %s, etcd API %s)", p.Self, p.Version, p.EtcdVersion)
 }
 
@@ -110,7 +107,7 @@ func memberCells(m uiapi.Member, hasLeader bool, now time.Time) []string {
 	if m.Fsync > 0 {
 		cells[9] = milliseconds(m.Fsync)
 	}
-	if m.Answers && !m.Earlier {
+	if m.Answers {
 		if m.Disk > 0 {
 			cells[3] = display.FloatBytes(float64(m.Free))
 		}
@@ -164,8 +161,6 @@ func memberState(m uiapi.Member, hasLeader bool, now time.Time) string {
 	switch {
 	case !m.Answers:
 		return "unreachable for " + since(now, m.Silent)
-	case m.Earlier:
-		return "reachable"
 	case !m.Ready:
 		return "not ready"
 	case !hasLeader:

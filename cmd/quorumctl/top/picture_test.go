@@ -15,7 +15,7 @@ import (
 
 func TestTopPicture(t *testing.T) {
 	var p uiapi.ClusterStatus
-	err := json.Unmarshal([]byte(`{"headline":"n2 does not answer","meaning":"Clients are served.","self":"n1",
+	err := json.Unmarshal([]byte(`{"headline":"n2 does not answer","meaning":"Clients are served.","self":"n1","version":"0.5.0","etcdVersion":"3.7.4",
 		"tasks":[{"who":"","what":"Start n2.","do":"Or not."}],"leader":{"name":"n1","since":1000000,"term":4},
 		"members":[{"name":"n1","leads":true,"votes":true,"answers":true,"ready":true,"free":54100000000,"disk":100000000000,"file":20500000,
 			"version":"1.0","ends":[{"end":1893456000000},{"end":1800000000000}]},
@@ -27,7 +27,7 @@ func TestTopPicture(t *testing.T) {
 	var out sheet
 	writeStatus(&out, &p, &uiapi.Hour{Writes: []float64{0, 1, 50, 100}}, time.UnixMilli(1090000), 0)
 	for _, want := range []string{
-		"n2 does not answer. Clients are served.\n- Start n2. Or not.\n", "n1 has been the leader for 1m30s (term 4). Connected to n1.",
+		"n2 does not answer. Clients are served.\n- Start n2. Or not.\n", "n1 has been the leader for 1m30s (term 4). Connected to n1 (QuorumKV 0.5.0",
 		"146 writes/s (p99 4.2ms), 0 reads/s.", "54.1 GB", "20.5 MB", "until 2027-01-15", `n2\x1b[31m`, "unreachable for 1m0s",
 		`n1 leads\a`, "writes/s    100    .▁▄█",
 	} {
@@ -80,7 +80,6 @@ func TestFailedRequests(t *testing.T) {
 func TestVersions(t *testing.T) {
 	for status, want := range map[string]string{
 		`{"self":"n1","version":"0.1.0","etcdVersion":"3.7.4"}`: "Connected to n1 (QuorumKV 0.1.0, etcd API 3.7.4).\n",
-		`{"self":"n1"}`: "Connected to n1.\n", // an older member
 	} {
 		var p uiapi.ClusterStatus
 		if err := json.Unmarshal([]byte(status), &p); err != nil {

@@ -169,21 +169,6 @@ func TestClientsInTheStream(t *testing.T) {
 	})
 }
 
-func TestClientsOfEarlierBuilds(t *testing.T) {
-	left := 60
-	asUser(t, options{view: ofClients}, uiapi.Capabilities{}, func(_ context.Context, path string, _ []byte) any {
-		if path != "leases" {
-			return denied
-		}
-		left--
-		return object{"leases": []object{{"id": "abc", "granted": 60, "left": left}}}
-	}, func(u *user) {
-		u.sees("59 s of 1 min")
-		time.Sleep(clientsEvery) // of the test's clock
-		u.sees("58 s of 1 min")
-	})
-}
-
 // object is a JSON object of a fake member.
 type object = map[string]any
 

@@ -113,7 +113,7 @@ func shortStatus(p *uiapi.ClusterStatus, width int) (s sheet) {
 func shortRows(p *uiapi.ClusterStatus, nameWidth int) (rows [][]string) {
 	for _, m := range p.Members {
 		state, lag, size := "unreachable", "", "" // a single check cannot tell for how long
-		if m.Answers && !m.Earlier {
+		if m.Answers {
 			lag, size = fmt.Sprint(m.Behind), display.FloatBytes(float64(m.File))
 		}
 		if m.KeepsUp {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 // clientsView follows the clients only while it is shown, as that is work for the member.
@@ -28,15 +26,18 @@ func (v *clientsView) follow() {
 	if v.sheet == nil {
 		v.sheet.sayIn(quiet, asking)
 	}
-	m, streams := v.s.member, v.s.can.Clients
+	m := v.s.member
 	v.cancel = v.s.start(func(ctx context.Context, apply func(func())) {
-		show := func(c *uiapi.Clients) {
-			var text sheet
-			writeClients(&text, c, rounded)
-			apply(func() { v.show(text) })
+		show := func(n news) error {
+			if n.event == "clients" {
+				var text sheet
+				writeClients(&text, n.clients, rounded)
+				apply(func() { v.show(text) })
+			}
+			return nil
 		}
 		for ctx.Err() == nil {
-			err := m.followClients(ctx, streams, show)
+			err := m.follow(ctx, true, show)
 			if _, refused := errors.AsType[*refusedError](err); !refused { // else the next request logs in again
 				var text sheet
 				text.sayIn(bad, "Cannot get client information from %s: %s", m.endpoint, reason(err))
@@ -55,17 +56,4 @@ func (v *clientsView) stop() {
 		v.cancel()
 		v.cancel = nil
 	}
-}
-
-// followClients asks again and again if the member is of a build whose stream has no clients.
-func (m *member) followClients(ctx context.Context, streams bool, show func(*uiapi.Clients)) error {
-	if !streams {
-		return m.pollClients(ctx, show)
-	}
-	return m.follow(ctx, true, func(n news) error {
-		if n.event == "clients" {
-			show(n.clients)
-		}
-		return nil
-	})
 }

@@ -27,7 +27,7 @@ type Report struct {
 	// Restricted means that the caller lacks the root role. The findings then name no keys and no clients, and there are no details.
 	Restricted bool                `json:"restricted"`
 	Status     uiapi.ClusterStatus `json:"status"`
-	// ElectionTimeout is the reporting member's, in milliseconds. Older builds do not send it.
+	// ElectionTimeout is the reporting member's, in milliseconds.
 	ElectionTimeout int64 `json:"electionTimeout,omitempty"`
 	// Details are for a bug report. They contain key names, but no values. Their format may change.
 	Details json.RawMessage `json:"details,omitempty"`

@@ -18,7 +18,7 @@ const (
 	LinkUnknown LinkState = "unknown" // the dialing member is unreachable, its pings have failed only briefly, or only large ones fail
 )
 
-// Links has an entry for each ordered pair of members, except where an older release reports nothing.
+// Links has an entry for each ordered pair of members, except from a member whose first response is still awaited.
 type Links []Link
 
 // Find returns the zero value if there is no entry.

@@ -13,13 +13,13 @@ type ClusterStatus struct {
 	Writes  *Rate    `json:"writes"`
 	Failed  float64  `json:"failed"` // reads and writes per second that return an error
 	Events  []Event  `json:"events"` // newest first
-	Store   *Store   `json:"store"`  // nil if the member has no state to serve, or is an older build
+	Store   *Store   `json:"store"`  // nil if the member has no state to serve
 
 	// Zones is absent if no member has a zone.
 	Zones []zones.Zone `json:"zones,omitempty"`
 	Links Links        `json:"links,omitempty"`
 
-	// The QuorumKV version of the reporting member, and the version of the etcd API that it implements. Older members send neither.
+	// The QuorumKV version of the reporting member, and the version of the etcd API that it implements.
 	Version     string `json:"version"`
 	EtcdVersion string `json:"etcdVersion"`
 }
@@ -77,9 +77,8 @@ type Member struct {
 	Leads    bool          `json:"leads"`
 	Votes    bool          `json:"votes"`
 	Answers  bool          `json:"answers"`
-	Earlier  bool          `json:"earlier"` // it runs an older build that reports no status
-	Silent   int64         `json:"silent"`  // the time since which it is unreachable
-	Longer   bool          `json:"longer"`  // it may have become unreachable before Silent
+	Silent   int64         `json:"silent"` // the time since which it is unreachable
+	Longer   bool          `json:"longer"` // it may have become unreachable before Silent
 	Ready    bool          `json:"ready"`
 	Behind   uint64        `json:"behind"` // apply lag in entries
 	Started  int64         `json:"started"`
@@ -91,7 +90,7 @@ type Member struct {
 	Ends     []Certificate `json:"ends"`
 	Problems []string      `json:"problems"`
 
-	// KeepsUp is set if the member can complete writes and has the leader's recent entries. Older builds never set it.
+	// KeepsUp is set if the member can complete writes and has the leader's recent entries.
 	KeepsUp bool `json:"keepsUp"`
 	// Unfit says why KeepsUp is not set, such as "is low on disk space". Failed is set if that is a fault, and not just missing evidence.
 	Unfit  string `json:"unfit,omitempty"`

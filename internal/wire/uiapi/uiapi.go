@@ -33,7 +33,7 @@ type StreamRequest struct {
 type Capabilities struct {
 	Inside bool `json:"inside"` // keys, clients and drills are available; false on a metrics address
 	Writes bool `json:"writes"` // keys can be changed and leases revoked
-	// Clients is true if the stream supports [StreamRequest.Clients].
+	// Clients equals Inside. quorumctl up to 0.5.0 reads it.
 	Clients bool `json:"clients"`
 	// Scenarios is nil if drills are disabled.
 	Scenarios []Scenario `json:"scenarios"`

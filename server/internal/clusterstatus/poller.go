@@ -44,7 +44,6 @@ type record struct {
 	account     *peerpb.Account // its newest response
 	at          time.Time       // the time of that response, or of the first poll
 	unreachable bool
-	unsupported bool          // it runs an older build that reports no status
 	skew        time.Duration // how far the time in its response was outside the poll
 	hour        []*peerpb.Load
 	loads       []reading // within rateWindow
@@ -90,7 +89,7 @@ func (r *Reporter) Examine(ctx context.Context, largest func() *diagrpc.Entry) (
 	for start, retry := time.Now(), true; retry; {
 		timedOut, missing := p.ask(ctx, largest != nil), false
 		for _, m := range p.members {
-			m.unreachable = m.account == nil && !m.unsupported
+			m.unreachable = m.account == nil
 			missing = missing || m.unreachable
 		}
 		retry = missing && timedOut && time.Since(start) <= examineTimeout
@@ -139,15 +138,13 @@ func (p *Poller) ask(ctx context.Context, withHour bool) (timedOut bool) {
 
 // update records the result of a request that was sent at start.
 func (m *record) update(r Response, start, now time.Time) {
-	code := status.Code(r.Err)
-	m.member, m.unsupported = r.Member, code == codes.Unimplemented
+	m.member = r.Member
 	if r.Err != nil {
-		m.unreachable = !m.unsupported && (m.unreachable || code == codes.Unavailable || now.Sub(m.at) >= pollTimeout)
+		m.unreachable = m.unreachable || status.Code(r.Err) == codes.Unavailable || now.Sub(m.at) >= pollTimeout
 		return
 	}
-	if at := r.Account.GetTime(); at != 0 {
-		m.skew = max(0, start.Sub(time.UnixMilli(at)), time.UnixMilli(at).Sub(now))
-	}
+	at := time.UnixMilli(r.Account.GetTime())
+	m.skew = max(0, start.Sub(at), at.Sub(now))
 	if m.account.GetStarted() != r.Account.GetStarted() {
 		m.loads = nil
 	}

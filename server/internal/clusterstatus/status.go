@@ -19,9 +19,6 @@ import (
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
-// olderBuildsNotice is how long before the expiry a member warns if it does not send that time.
-const olderBuildsNotice = 14 * 24 * time.Hour
-
 // cluster returns the input of the diagnosis, with the members sorted by name.
 func (p *Poller) cluster(now time.Time) *diagnosis.Cluster {
 	c, roster := &diagnosis.Cluster{Now: now}, &apply.Roster{}
@@ -76,7 +73,7 @@ func (p *Poller) row(a *record, now time.Time) uiapi.Member {
 	m, leader := a.member, p.members[p.local.Leader]
 	r := uiapi.Member{
 		ID: fmt.Sprintf("%x", m.ID), Name: nameOf(m), URL: webURL(m), Leads: a == leader, Votes: !m.Learner,
-		Answers: !a.unreachable, Earlier: a.unsupported,
+		Answers: !a.unreachable,
 	}
 	if urls := slices.Concat(m.ClientURLs, m.PeerURLs); len(urls) > 0 {
 		r.Address = urls[0]
@@ -86,7 +83,7 @@ func (p *Poller) row(a *record, now time.Time) uiapi.Member {
 		if p.reporter.cfg.LastZone != nil {
 			r.Zone = p.reporter.cfg.LastZone(m.ID)
 		}
-		if leader != nil && !leader.unreachable && !leader.unsupported {
+		if leader != nil && !leader.unreachable {
 			i := slices.IndexFunc(leader.account.GetSilent(), func(q *peerpb.Silence) bool { return q.GetMember() == m.ID })
 			if i >= 0 {
 				r.Silent, r.Longer = leader.account.GetSilent()[i].GetSince(), leader.account.GetSilent()[i].GetLonger()
@@ -110,8 +107,7 @@ func (p *Poller) row(a *record, now time.Time) uiapi.Member {
 		r.Fsync = Round(quantile(since(a.loads[n-1].load.GetWalSyncs(), a.loads[0].load.GetWalSyncs()), 0.99))
 	}
 	for _, c := range t.GetCertificates() {
-		warnFrom := cmp.Or(c.GetWarnFrom(), c.GetEnd()-olderBuildsNotice.Milliseconds())
-		r.Ends = append(r.Ends, uiapi.Certificate{Side: c.GetSide(), What: c.GetWhat(), End: c.GetEnd(), Warn: now.UnixMilli() > warnFrom})
+		r.Ends = append(r.Ends, uiapi.Certificate{Side: c.GetSide(), What: c.GetWhat(), End: c.GetEnd(), Warn: now.UnixMilli() > c.GetWarnFrom()})
 	}
 	return r
 }

@@ -30,10 +30,8 @@ func TestCertificateWarning(t *testing.T) {
 		end, warnFrom int64
 		want          bool
 	}{
-		"short-lived":          {in(3), in(2), false},
-		"expires soon":         {in(3), in(-1), true},
-		"older build, 13 days": {in(13), 0, true},
-		"older build, 15 days": {in(15), 0, false},
+		"short-lived":  {in(3), in(2), false},
+		"expires soon": {in(3), in(-1), true},
 	} {
 		account := &peerpb.Account{Certificates: []*peerpb.CertificateEnd{{End: c.end, WarnFrom: c.warnFrom}}}
 		s := &Poller{members: map[uint64]*record{1: {account: account}}}

@@ -45,16 +45,13 @@ type Member struct {
 	RaftID uint64
 	// Observer is set for a learner that is not promoted automatically.
 	Observer bool
-	// Account is nil if the member is unreachable. An older build sends no vitals.
+	// Account is nil if the member is unreachable, or has not responded yet.
 	Account *peerpb.Account
 	// ClockSkew is a lower bound on the difference between its clock and the reporting member's.
 	ClockSkew time.Duration
 }
 
 func (m Member) vitals() *peerpb.Vitals { return m.Account.GetVitals() }
-
-// legacy reports whether the member's status is from release 0.1.0 or earlier.
-func (m Member) legacy() bool { return m.Account != nil && m.Account.Time == 0 }
 
 // Status returns the members and their links, which are the input of package tolerance.
 func (c *Cluster) Status() *uiapi.ClusterStatus {

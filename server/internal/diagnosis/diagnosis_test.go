@@ -92,7 +92,6 @@ func TestRules(t *testing.T) {
 	firewalled := on(1, func(m *Member) {
 		m.vitals().PendingPings, m.vitals().PendingDials = map[uint64]int64{2: 2000}, map[uint64]int64{2: 2000}
 	})
-	legacy := each(func(m *Member) { m.Ready, m.Account.Time, m.vitals().LastPings = true, 0, nil })
 	silent := on(0, func(m *Member) { m.Account.Silent = []*peerpb.Silence{{Member: 2, Since: 40_000}} })
 	reworded := on(1, func(m *Member) {
 		m.Account.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_SPLIT_CLUSTER, Text: "any text"}}
@@ -104,10 +103,12 @@ func TestRules(t *testing.T) {
 		m.Account.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_LOW_SPACE, Text: "disk is nearly full"}}
 	})
 	down := func(m *Member) { m.Answers, m.Account, m.Version, m.Address = false, nil, "", "http://"+m.Name }
-	full := each(func(m *Member) { m.Problems = []string{"quota: full"} })
+	full := each(func(m *Member) {
+		m.Account.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_QUOTA, Text: "quota: full"}}
+	})
 	retention := on(0, func(m *Member) { m.vitals().AutoCompaction = true })
 	expiring := on(1, func(m *Member) {
-		m.Problems, m.vitals().CertificateWarnings = []string{"x expires"}, []string{"x expires"}
+		m.Account.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_EXPIRY, Text: "x expires"}}
 	})
 
 	for name, c := range map[string]struct {
@@ -116,7 +117,6 @@ func TestRules(t *testing.T) {
 		says    string
 	}{
 		"healthy":                {},
-		"an older build's data":  {changes: []change{each(func(m *Member) { m.Account.Vitals = nil })}},
 		"a slow follower":        {[]change{on(2, sync(30*time.Millisecond))}, "slow-disk", "n3 has a slow disk: the median WAL sync takes 30 ms, compared with 1 ms"},
 		"a slow leader":          {[]change{on(0, sync(30*time.Millisecond))}, "slow-disk", "move-leader a2"},
 		"equally busy disks":     {changes: []change{each(sync(40 * time.Millisecond)), on(1, sync(90*time.Millisecond))}},
@@ -163,30 +163,27 @@ func TestRules(t *testing.T) {
 		"a link to this follower": {
 			[]change{pinged(0, 2, 0), on(2, down), each(func(m *Member) { m.Leads = m.Name == "n2" })}, "partition!", "n1 cannot connect to n3",
 		},
-		"no link at all":           {[]change{pinged(0, 2, 0), pinged(1, 2, 0), silent, on(2, down)}, "member-down!", "Start n3"},
-		"release 0.1.0":            {changes: []change{legacy}},
-		"a link of 0.1.0":          {[]change{legacy, on(1, func(m *Member) { delete(m.vitals().RoundTrips, 2) })}, "partition!", "n2 cannot connect"},
-		"an MTU black hole":        {[]change{on(1, func(m *Member) { m.vitals().PendingPings = map[uint64]int64{2: 2000} })}, "slow-link", "MTU"},
-		"a stateful firewall":      {[]change{firewalled}, "partition!", "n2 cannot open a new connection to n3"},
-		"a dial to a dead member":  {[]change{firewalled, on(2, down)}, "member-down!", "Start n3"},
-		"a deleted directory":      {[]change{on(1, directory(peerpb.Problem_FILES_LOST))}, "data-directory!", "snapshot save"},
-		"an unwritable directory":  {[]change{on(1, directory(peerpb.Problem_UNWRITABLE))}, "data-directory!", "permissions"},
-		"a hung volume":            {[]change{on(1, hung)}, "disk-stall!", "volume of its data directory"},
-		"the leader's volume":      {[]change{on(0, hung)}, "disk-stall!", "move-leader a1"},
-		"a shared client URL":      {[]change{each(func(m *Member) { m.Address = "http://0.0.0.0:2379" })}, "client-url", "n1, n2 and n3 advertise"},
-		"many leases":              {[]change{holds(900, 0), each(func(m *Member) { m.vitals().LeaseBytes = 800 * mb })}, "quota", "Leases take 800 MB"},
-		"crashing leaders":         {[]change{each(func(m *Member) { m.vitals().ElectionsKnown = 7 })}, "elections", "7 leader elections"},
-		"isolated events":          {changes: []change{won(1), restarted(2)}},
-		"repeated elections":       {[]change{won(2)}, "elections", "6 leader elections"},
-		"an unstable link":         {[]change{interrupted(0, 2, 4), interrupted(2, 0, 3)}, "unstable-link", "n1 and n3 was interrupted 3 times"},
-		"few interruptions":        {changes: []change{interrupted(0, 2, 4), interrupted(2, 0, 2)}},
-		"a follower's full disk":   {[]change{lowOnSpace}, "disk-low", "n2 disk is nearly full"},
-		"a crash loop":             {[]change{restarted(6)}, "restarts", "n2 has restarted 6 times"},
-		"a wrong clock":            {[]change{on(1, func(m *Member) { m.ClockSkew = time.Minute })}, "clock", "n1 and n2 differ by 1m0s"},
-		"a typed problem":          {[]change{reworded}, "split-cluster!", "any text"},
-		"an older build's problem": {[]change{on(1, func(m *Member) { m.Problems = []string{"a change of members waits"} })}, "membership-change!", ""},
+		"no link at all":          {[]change{pinged(0, 2, 0), pinged(1, 2, 0), silent, on(2, down)}, "member-down!", "Start n3"},
+		"an MTU black hole":       {[]change{on(1, func(m *Member) { m.vitals().PendingPings = map[uint64]int64{2: 2000} })}, "slow-link", "MTU"},
+		"a stateful firewall":     {[]change{firewalled}, "partition!", "n2 cannot open a new connection to n3"},
+		"a dial to a dead member": {[]change{firewalled, on(2, down)}, "member-down!", "Start n3"},
+		"a deleted directory":     {[]change{on(1, directory(peerpb.Problem_FILES_LOST))}, "data-directory!", "snapshot save"},
+		"an unwritable directory": {[]change{on(1, directory(peerpb.Problem_UNWRITABLE))}, "data-directory!", "permissions"},
+		"a hung volume":           {[]change{on(1, hung)}, "disk-stall!", "volume of its data directory"},
+		"the leader's volume":     {[]change{on(0, hung)}, "disk-stall!", "move-leader a1"},
+		"a shared client URL":     {[]change{each(func(m *Member) { m.Address = "http://0.0.0.0:2379" })}, "client-url", "n1, n2 and n3 advertise"},
+		"many leases":             {[]change{holds(900, 0), each(func(m *Member) { m.vitals().LeaseBytes = 800 * mb })}, "quota", "Leases take 800 MB"},
+		"crashing leaders":        {[]change{each(func(m *Member) { m.vitals().ElectionsKnown = 7 })}, "elections", "7 leader elections"},
+		"isolated events":         {changes: []change{won(1), restarted(2)}},
+		"repeated elections":      {[]change{won(2)}, "elections", "6 leader elections"},
+		"an unstable link":        {[]change{interrupted(0, 2, 4), interrupted(2, 0, 3)}, "unstable-link", "n1 and n3 was interrupted 3 times"},
+		"few interruptions":       {changes: []change{interrupted(0, 2, 4), interrupted(2, 0, 2)}},
+		"a follower's full disk":  {[]change{lowOnSpace}, "disk-low", "n2 disk is nearly full"},
+		"a crash loop":            {[]change{restarted(6)}, "restarts", "n2 has restarted 6 times"},
+		"a wrong clock":           {[]change{on(1, func(m *Member) { m.ClockSkew = time.Minute })}, "clock", "n1 and n2 differ by 1m0s"},
+		"a typed problem":         {[]change{reworded}, "split-cluster!", "any text"},
 		"urgent first": {
-			[]change{expiring, on(2, sync(time.Second)), lists(9, 9000), holds(990, 0), func(c *Cluster) { c.Members[0].Problems = []string{"quota: full"} }},
+			[]change{full, expiring, on(2, sync(time.Second)), lists(9, 9000), holds(990, 0)},
 			"quota! certificate heavy-client slow-disk", "",
 		},
 	} {

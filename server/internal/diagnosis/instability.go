@@ -20,7 +20,7 @@ func repeatedElections(c *Cluster) []finding {
 	for _, m := range c.Members {
 		won, known = won+m.vitals().GetElectionsWon(), max(known, m.vitals().GetElectionsKnown())
 	}
-	elections := max(won, known) // older builds report only their own
+	elections := max(won, known) // members that are cut apart do not know of all elections
 	if elections < repeated {
 		return nil
 	}

@@ -16,13 +16,12 @@ const (
 	brokenPing = 10 * time.Second
 )
 
-// link returns one direction of a link, judged by the regular pings. It has no state if the dialing member does not report them.
+// link returns one direction of a link, judged by the regular pings. It has no state if the dialing member has not responded yet.
 func (c *Cluster) link(from, to Member) uiapi.Link {
 	l := uiapi.Link{From: from.ID, To: to.ID, State: uiapi.LinkUnknown}
 	v := from.vitals()
 	pings := v.GetRoundTrips()[to.RaftID]
 	roundTrip := time.Duration(pings.GetMedianNs())
-	// Release 0.1.0 sends neither time, so any ping of the last minute counts.
 	age := time.Duration(from.Account.GetTime()-v.GetLastPings()[to.RaftID]) * time.Millisecond
 	switch {
 	case !from.Answers:
@@ -30,23 +29,20 @@ func (c *Cluster) link(from, to Member) uiapi.Link {
 		l.State = ""
 	case pings != nil && age < freshPing+roundTrip:
 		l.State, l.RoundTrip = uiapi.LinkUp, float64(roundTrip.Microseconds())/1000
-	case (pings == nil || age >= brokenPing) && c.uptime(from) > brokenPing && (to.Account == nil || c.uptime(to) > brokenPing):
+	case (pings == nil || age >= brokenPing) && from.uptime() > brokenPing && (to.Account == nil || to.uptime() > brokenPing):
 		l.State = uiapi.LinkDown
 	}
 	return l
 }
 
 // uptime requires a member that has reported.
-func (c *Cluster) uptime(m Member) time.Duration {
-	if m.legacy() {
-		return c.Now.Sub(time.UnixMilli(m.Account.GetStarted()))
-	}
+func (m Member) uptime() time.Duration {
 	return time.Duration(m.Account.GetTime()-m.Account.GetStarted()) * time.Millisecond
 }
 
 // running reports whether any member has just had a response from m.
 func (c *Cluster) running(m Member) bool {
-	return m.Answers || slices.ContainsFunc(c.Members, func(peer Member) bool { return !peer.legacy() && c.link(peer, m).State == uiapi.LinkUp })
+	return m.Answers || slices.ContainsFunc(c.Members, func(peer Member) bool { return c.link(peer, m).State == uiapi.LinkUp })
 }
 
 // blocked reports whether a member cannot dial another that is running.
@@ -67,7 +63,7 @@ func (c *Cluster) cutFromLeader(m Member) bool {
 	silent := slices.ContainsFunc(leader.GetSilent(), func(s *peerpb.Silence) bool {
 		return s.Member == m.RaftID && leader.GetTime()-s.Since >= (2*freshPing).Milliseconds()
 	})
-	return silent && c.running(m) && (m.Account == nil || c.uptime(m) > freshPing)
+	return silent && c.running(m) && (m.Account == nil || m.uptime() > freshPing)
 }
 
 // brokenLinks names the pairs of running members whose link does not work in both directions.

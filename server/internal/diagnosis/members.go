@@ -161,13 +161,7 @@ func differences(c *Cluster) (found []finding) {
 				"Set the same value on all members, and restart the changed ones one at a time."))
 		}
 	}
-	version := func(m Member) string {
-		if m.Earlier {
-			return "an older build"
-		}
-		return m.Version
-	}
-	if how := differ(version); how != "" {
+	if how := differ(func(m Member) string { return m.Version }); how != "" {
 		found = append(found, newFinding(false, "versions", "", "Members run different versions: "+how, "Finish the rolling upgrade."))
 	}
 	return found

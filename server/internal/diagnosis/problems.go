@@ -29,7 +29,6 @@ var problemRules = map[peerpb.Problem_Kind]struct {
 	rule, next string
 }{
 	peerpb.Problem_OTHER:             {false, "member-problem", "See the member's server log."},
-	peerpb.Problem_QUOTA:             {true, "quota", "Free space in the store."},
 	peerpb.Problem_DISK_STALL:        {true, "disk-stall", checkVolumes},
 	peerpb.Problem_FILES_LOST:        {true, "data-directory", rescueFiles},
 	peerpb.Problem_UNWRITABLE:        {true, "data-directory", checkPermissions},
@@ -46,8 +45,8 @@ var problemRules = map[peerpb.Problem_Kind]struct {
 // reportedProblems passes on what members have found themselves.
 func reportedProblems(c *Cluster) (found []finding) {
 	for _, m := range c.Members {
-		for _, p := range m.problems() {
-			if p.Kind == peerpb.Problem_QUOTA && m.vitals() != nil {
+		for _, p := range m.Account.GetTypedProblems() {
+			if p.Kind == peerpb.Problem_QUOTA {
 				continue // the rule store reports it once, with its cause
 			}
 			r, known := problemRules[p.Kind]
@@ -94,7 +93,7 @@ func (m Member) pendingVolumes(age time.Duration) string {
 
 // directoryProblem describes a lost or unwritable directory, or returns "".
 func (m Member) directoryProblem() string {
-	for _, p := range m.problems() {
+	for _, p := range m.Account.GetTypedProblems() {
 		if p.Kind == peerpb.Problem_FILES_LOST || p.Kind == peerpb.Problem_UNWRITABLE {
 			return p.Text
 		}
@@ -111,42 +110,9 @@ func (m Member) diskHangs() bool {
 }
 
 func (m Member) reports(kind peerpb.Problem_Kind) bool {
-	return slices.ContainsFunc(m.problems(), func(p *peerpb.Problem) bool { return p.Kind == kind })
+	return slices.ContainsFunc(m.Account.GetTypedProblems(), func(p *peerpb.Problem) bool { return p.Kind == kind })
 }
 
 func (c *Cluster) anyReports(kind peerpb.Problem_Kind) bool {
 	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.reports(kind) })
-}
-
-func (m Member) problems() []*peerpb.Problem {
-	problems := m.Account.GetTypedProblems()
-	if len(problems) == 0 {
-		for _, text := range m.Problems {
-			problems = append(problems, &peerpb.Problem{Kind: legacyKind(text, m.vitals()), Text: text})
-		}
-	}
-	return problems
-}
-
-// legacyKind classifies a problem from an older build, which sends only the text.
-func legacyKind(text string, v *peerpb.Vitals) peerpb.Problem_Kind {
-	switch {
-	case strings.HasPrefix(text, "quota: "):
-		return peerpb.Problem_QUOTA
-	case strings.HasPrefix(text, "disk stalled "):
-		return peerpb.Problem_DISK_STALL
-	case strings.HasPrefix(text, "drill: "):
-		return peerpb.Problem_DRILL
-	case strings.HasPrefix(text, "a membership change "), strings.HasPrefix(text, "a change of members "):
-		return peerpb.Problem_MEMBERSHIP_CHANGE
-	case strings.HasPrefix(text, "cluster id differs"), strings.Contains(text, "has this cluster's ID and refuses"):
-		return peerpb.Problem_SPLIT_CLUSTER
-	case slices.Contains(v.GetCorruption(), text):
-		return peerpb.Problem_CORRUPTION
-	case slices.Contains(v.GetCertificateProblems(), text):
-		return peerpb.Problem_CERTIFICATE
-	case slices.Contains(v.GetCertificateWarnings(), text):
-		return peerpb.Problem_EXPIRY
-	}
-	return peerpb.Problem_OTHER
 }

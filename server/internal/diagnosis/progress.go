@@ -7,7 +7,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/quorumkv/quorumkv/internal/tolerance"
 	"github.com/quorumkv/quorumkv/server/internal/vitals"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -63,7 +62,7 @@ func (c *Cluster) unfit(m Member) (why string, failed bool) {
 		return "has a stalled disk", true
 	case o.Stuck():
 		return "is stuck (" + Describe(o) + ")", true
-	case lags, silent, o != peerpb.Obstacle_NONE, (m.legacy() || leader.legacy()) && !tolerance.LegacyKeepsUp(m.Member):
+	case lags, silent, o != peerpb.Obstacle_NONE:
 		return "is not known to keep up", false
 	}
 	return "", false

@@ -25,6 +25,7 @@ func TestVerdict(t *testing.T) {
 	drilled := func(r *uiapi.Member) {
 		r.Problems = []string{"drill: messages from and to all peers cut, until 2026-03-04T05:06:07Z"}
 	}
+	kinds := map[string]peerpb.Problem_Kind{"disk": peerpb.Problem_DISK_STALL, "drill:": peerpb.Problem_DRILL, "quota:": peerpb.Problem_QUOTA}
 	leads := func(r *uiapi.Member) { r.Leads = true }
 	leadsWith := func(problem string) func(*uiapi.Member) {
 		return func(r *uiapi.Member) { r.Leads, r.Problems = true, []string{problem} }
@@ -75,7 +76,11 @@ func TestVerdict(t *testing.T) {
 		cluster := &Cluster{Self: "n1", Alarms: c.alarms}
 		for _, m := range c.members {
 			m.ID = m.Name
-			cluster.Members = append(cluster.Members, Member{Member: m})
+			account := &peerpb.Account{}
+			for _, text := range m.Problems {
+				account.TypedProblems = append(account.TypedProblems, &peerpb.Problem{Kind: kinds[strings.Fields(text)[0]], Text: text})
+			}
+			cluster.Members = append(cluster.Members, Member{Member: m, Account: account})
 		}
 		v := Verdict(cluster)
 		said := v.Meaning

@@ -65,7 +65,7 @@ func zoneLayout(c *Cluster) []finding {
 	layout := slices.DeleteFunc(tolerance.Zones(ideal), func(z zones.Zone) bool { return z.Voters == 0 })
 	if names := c.withoutZone(); len(names) > 0 && len(layout) > 0 {
 		return []finding{newFinding(false, "zone-missing", "", "Some voters have a zone, but not "+display.List(names)+".",
-			"Upgrade members that run an older release, set --zone on all members, and restart the changed ones one at a time.")}
+			"Set --zone on all members, and restart the changed ones one at a time.")}
 	}
 	fatal := fatalZones(layout)
 	if fatal == "" || len(layout) < 2 || slices.ContainsFunc(c.Members, func(m Member) bool { return m.Votes && !m.Answers }) {

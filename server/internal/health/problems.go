@@ -98,7 +98,7 @@ func (c *Checker) summary(s raftnode.Status) (found []string) {
 	return found
 }
 
-// OwnProblems leaves out the obstacle and the alarms. Older builds classify these problems by the beginning of their texts.
+// OwnProblems leaves out the obstacle and the alarms.
 func (c *Checker) OwnProblems(s raftnode.Status) []*peerpb.Problem {
 	stall, space, behind, oldPeers := "", "", "", ""
 	if errors.Is(c.Condition().Probe(failover.ReadProbe), failover.ErrCatchingUp) {

@@ -39,7 +39,7 @@ func (l *Links) Probe(v *peerpb.Vitals, peers []uint64, pingPadded, redial func(
 		if at, ok := returned[test.peer]; ok {
 			p.For = min(p.For, time.Since(at))
 		}
-		// A dial also counts as a ping, so that an older build, which reads only the pings, does not rely on the link either.
+		// A dial also counts as a ping, so that the diagnosis relies on no link with a pending dial.
 		v.PendingPings[test.peer] = max(v.PendingPings[test.peer], p.For.Milliseconds())
 		if test.dial {
 			v.PendingDials[test.peer] = p.For.Milliseconds()

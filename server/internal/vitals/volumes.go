@@ -23,7 +23,7 @@ type Volumes struct {
 // Watch names the member's files, which it must have opened. It must be called before Probe.
 func (v *Volumes) Watch(files env.FS, electionTimeout time.Duration) {
 	// Saving a vote takes two syncs, and a candidate starts a new term after one or two election timeouts, so a slower voter misses
-	// the first campaign, and every campaign of 0.2.0. The minimum allows for scheduling delays.
+	// the first campaign. The minimum allows for scheduling delays.
 	limit := max(electionTimeout*3/4, 250*time.Millisecond)
 	data := NewDirectory(files.MapPath(""), datadir.Identity, datadir.HardState, datadir.State)
 	wal := NewDirectory(files.MapPath(datadir.WAL), "*.log")

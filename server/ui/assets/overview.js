@@ -92,9 +92,6 @@ function state(m, leader) {
   if (!m.answers) {
     return [element("span", {class: "bad"}, "unreachable"), small(`for ${span(Date.now() - m.silent)}${m.longer ? " or longer" : ""}`)];
   }
-  if (m.earlier) {
-    return ["reachable", small("older version, no details")];
-  }
   if (!m.ready) {
     return element("span", {class: "warn"}, "not ready");
   }
@@ -112,7 +109,7 @@ function state(m, leader) {
 }
 
 function disk(m) {
-  if (!m.answers || m.earlier) {
+  if (!m.answers) {
     return [];
   }
   const scarce = m.disk && m.free / m.disk < 0.1;
@@ -120,7 +117,7 @@ function disk(m) {
 }
 
 function certificates(m) {
-  if (!m.answers || m.earlier) {
+  if (!m.answers) {
     return [];
   }
   if (!m.ends?.length) {

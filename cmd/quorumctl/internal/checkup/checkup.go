@@ -62,7 +62,7 @@ func Explain(explain func(error) *exit.Error, command string, err error) *exit.E
 	switch status.Code(err) {
 	case codes.Unimplemented:
 		return exit.Errorf(exit.Failure, "the server does not support `quorumctl %s`", command).
-			Hint("it is etcd or an older QuorumKV: pass an upgraded member to --endpoints, or see `quorumctl endpoint status --cluster -w table`")
+			Hint("it may be etcd: see `quorumctl endpoint status --cluster -w table`")
 	case codes.DeadlineExceeded:
 		return explain(context.DeadlineExceeded).Hint("a large or busy store may need a longer --command-timeout")
 	}
