@@ -133,6 +133,18 @@ func TestUnreachableMemberAddsItsOwnLinks(t *testing.T) {
 	}
 }
 
+func TestRefusalOfAnOldReleaseExplainsAPartition(t *testing.T) {
+	upgraded := view(1, "c", "XXB")
+	upgraded.Report.Findings = append(upgraded.Report.Findings, diagrpc.Finding{Rule: "old-release", Problem: "refuses a", Next: "Upgrade."})
+	var got []string
+	for _, f := range Judge([]Witness{view(1, "a", "LFX"), upgraded}).Report.Findings {
+		got = append(got, f.Rule+": "+f.Next)
+	}
+	if want := []string{"old-release: Upgrade.", "member-down: Upgrade."}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestRunningMemberNeedsNoStart(t *testing.T) {
 	for other, wantStart := range map[string]bool{"a": false, "b": true} {
 		leader := view(1, "c", "XFL")

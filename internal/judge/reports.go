@@ -61,6 +61,9 @@ func (v verdict) advise(finding int, next string) {
 // addPartitions adds the members that run although the reporting member does not reach them, and the links that only they know about.
 func (v verdict) addPartitions(sameSide []Witness) {
 	sameSide = slices.SortedStableFunc(slices.Values(sameSide), func(a, b Witness) int { return cmp.Compare(a.Endpoint, b.Endpoint) })
+	if v.addOldRelease(sameSide) {
+		return // the network is not the cause
+	}
 	for _, m := range v.unreachable() {
 		named := slices.ContainsFunc(v.Findings, func(f diagrpc.Finding) bool { return f.Rule == "partition" && f.Member == m.Name })
 		if i := slices.IndexFunc(sameSide, func(w Witness) bool { return w.memberID() == m.ID }); i >= 0 && !named {
@@ -75,6 +78,27 @@ func (v verdict) addPartitions(sameSide []Witness) {
 			v.mergeLinks(&w.Report.Status)
 		}
 	}
+}
+
+// addOldRelease reports whether a member refuses its peers for their release. Only that member knows why they do not reach it, and the
+// report may be from one of those peers.
+func (v verdict) addOldRelease(sameSide []Witness) bool {
+	for _, w := range sameSide {
+		if w.Report == nil {
+			continue
+		}
+		if i := (verdict{Report: w.Report}).find("old-release"); i >= 0 {
+			refusal := w.Report.Findings[i]
+			if v.find(refusal.Rule) < 0 {
+				v.insert(0, refusal)
+			}
+			if down := v.find("member-down", "quorum-lost"); down >= 0 {
+				v.advise(down, refusal.Next)
+			}
+			return true
+		}
+	}
+	return false
 }
 
 // addSplit puts the split before all other findings. It drops the advice to start members that are running on another side.
