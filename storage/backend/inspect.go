@@ -27,7 +27,7 @@ type Inventory struct {
 }
 
 // Inspect looks at a state directory and changes nothing. The error matches fs.ErrNotExist if there is no CURRENT, and
-// ErrDamaged if it cannot be read, or the file that it names is missing, too short, or was condemned. o.Recheck applies.
+// ErrDamaged if it cannot be read, or the file that it names is missing, too short, or quarantined. o.Recheck applies.
 func (o Options) Inspect(fsys env.FS, dir string) (Inventory, error) {
 	g, err := currentGeneration(fsys, dir)
 	if err != nil {

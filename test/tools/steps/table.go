@@ -89,7 +89,7 @@ var scripts = []suite{
 	{name: "drills-external", minutes: 15, what: "the drills with real faults, also on etcd; the reports stay in drills/", needs: "namespaces nftables", script: `
 		programs etcd etcdutl etcd3.5 etcd3.6; dir=$(report_directory)
 		go test -C test -timeout 40m -v ./e2e/drills/external -reports="$dir" "$@"`},
-	{name: "sim", minutes: 8, background: true, what: "the simulator, on SEEDS=1501..3000, and their coverage", script: `sim -seeds 1501..3000 -floor "$@"`},
+	{name: "sim", minutes: 8, background: true, what: "the simulator, and what its seeds cover; by default seeds 1,501 to 3,000", script: `sim -seeds 1501..3000 -floor "$@"`},
 	{name: "sim-planted", minutes: 1, background: true, what: "the simulator, on the seeds above 1,500 that planted bugs name", script: `
 		for seed in $(awk '$1 == "detector:" && $2 == "sim" && $3 > 1500 { print $3 }' test/faults/zoo/bugs/*/*.txt | sort -u); do
 			sim -seed $seed -counts=false
