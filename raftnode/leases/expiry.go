@@ -2,6 +2,7 @@ package leases
 
 import (
 	"cmp"
+	"iter"
 	"time"
 
 	"github.com/tidwall/btree/v2"
@@ -27,8 +28,18 @@ type due struct {
 	id int64
 }
 
+// expiryQueue is an interface for the reason that package ordered gives.
+type expiryQueue interface {
+	Len() int
+	Set(due) (due, bool)
+	Delete(due) (due, bool)
+	Front() (due, bool)
+	Ascend(from due) iter.Seq[due]
+	Clear()
+}
+
 // newExpiryQueue returns a queue that has the earliest deadline first; of equal deadlines, the lower id.
-func newExpiryQueue() *btree.Table[due] {
+func newExpiryQueue() expiryQueue {
 	return btree.NewTableOptions(btree.TableOptions[due]{Compare: func(a, b due) int {
 		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.id, b.id))
 	}})

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/tidwall/btree/v2"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/ordered"
 	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/lease"
@@ -101,10 +101,10 @@ type Lessor struct {
 	clock         leaseClock
 	skippedAtSync time.Duration // clock.skipped when the deadlines were last checked against the leader's
 	// table is read through get and page, which apply restart.
-	table   btree.Map[int64, *leased]
+	table   ordered.Map[int64, *leased]
 	restart restart
 	// assumed are the ids of those whose deadline may be too late; see leased.
-	assumed btree.Set[int64]
+	assumed ordered.Set[int64]
 	// late is an index: entries up to it were committed before this member had them, or were in its log at boot. What they
 	// grant may have been renewed since.
 	late uint64
@@ -154,7 +154,7 @@ type leading struct {
 	number     uint64   // of the last round
 	items      int      // questions in any place, for the bound
 
-	expiry   *btree.Table[due]
+	expiry   expiryQueue
 	proposed map[uint64]*leased // counter of the revoking command -> its lease
 	window   int                // how many may be proposed at once
 }
@@ -165,6 +165,7 @@ func New(host Host, c Config) *Lessor {
 	return &Lessor{
 		cfg: c, host: host, newest: map[uint64]questionID{},
 		clock: leaseClock{steady: steady.New(c.Clock, c.Tick)},
+		table: ordered.NewMap[int64, *leased](), assumed: ordered.NewSet[int64](),
 	}
 }
 

@@ -6,20 +6,19 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidwall/btree/v2"
-
+	"github.com/quorumkv/quorumkv/internal/ordered"
 	"github.com/quorumkv/quorumkv/storage/lease"
 )
 
 // Table has the leases of a state that was opened, for [Lessor.AdoptTable]. Building it takes time in proportion to their number, so
 // that is done off the loop.
 type Table struct {
-	leases btree.Map[int64, *leased]
+	leases ordered.Map[int64, *leased]
 }
 
 // NewTable returns a table of these leases. It may be called from any goroutine.
 func NewTable(list []lease.Lease) *Table {
-	t := &Table{}
+	t := &Table{leases: ordered.NewMap[int64, *leased]()}
 	for _, g := range list {
 		t.leases.Set(g.ID, newLeased(g))
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 func leaseWithKeys(count int) lease.Keys {
-	s := &lease.Set{}
+	s := lease.NewSet()
 	s.Grant(lease.Lease{ID: 1, TTL: 1})
 	for i := range count {
 		s.Attach(1, fmt.Sprintf("k%06d", i))

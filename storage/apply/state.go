@@ -39,7 +39,7 @@ func (s *state) parts() []part {
 // InitialBatch returns the state of a cluster before its first entry, which counts as the snapshot at index 1, term 1:
 // all nodes start with it, so raft never sees its own bootstrap entries.
 func InitialBatch(clusterID uint64, members []Member) *backend.Batch {
-	s := state{record: record{clusterID: clusterID, index: 1, term: 1}, leases: leasePart{Set: &lease.Set{}}}
+	s := state{record: record{clusterID: clusterID, index: 1, term: 1}, leases: leasePart{Set: lease.NewSet()}}
 	s.hash = foundingHash(0, clusterID, members)
 	s.reset(members)
 	b := &backend.Batch{}

@@ -55,8 +55,8 @@ func (s *State) Disable() Change {
 
 // begin returns a state that may be changed until it is handed out, at the next auth revision.
 func (s *State) begin() Change {
-	next := *s // copying a tree marks the original, which others may be reading; this one is ours
-	next.users, next.roles, next.grants = *next.users.Clone(), *next.roles.Clone(), *next.grants.Clone()
+	next := *s
+	next.users, next.roles, next.grants = s.users.CloneImmutable(), s.roles.CloneImmutable(), s.grants.CloneImmutable()
 	next.Revision++
 	return Change{&next, []Row{{backend.Auth, keyRevision, binary.BigEndian.AppendUint64(nil, next.Revision)}}}
 }

@@ -3,7 +3,7 @@ package auth
 import (
 	"slices"
 
-	"github.com/tidwall/btree/v2"
+	"github.com/quorumkv/quorumkv/internal/ordered"
 	"go.etcd.io/etcd/api/v3/authpb"
 )
 
@@ -19,17 +19,23 @@ type State struct {
 	// Disabled is the auth revision at which auth was last switched off, 0 if it never was.
 	Disabled uint64
 
-	users btree.Map[string, *User]
-	roles btree.Map[string, *Role]
+	users ordered.Map[string, *User]
+	roles ordered.Map[string, *Role]
 	// grants indexes the users by role; see grants.go.
-	grants btree.Set[string]
+	grants ordered.Set[string]
 }
 
 // New returns the state of a new cluster: nobody, and auth off.
-func New() *State { return &State{Revision: 1} }
+//
+//go:noinline
+func New() *State {
+	return &State{Revision: 1, users: ordered.NewMap[string, *User](), roles: ordered.NewMap[string, *Role](), grants: ordered.NewSet[string]()}
+}
 
 // IsNew reports whether there is nobody, and never was.
-func (s *State) IsNew() bool { return s.Summary() == New().Summary() }
+func (s *State) IsNew() bool { return s.Summary() == summaryOfNew }
+
+var summaryOfNew = New().Summary()
 
 // User returns a user, or nil if there is none of that name.
 func (s *State) User(name string) *User {

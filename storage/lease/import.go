@@ -12,7 +12,7 @@ import (
 // Import reads the leases of another bbolt file: one of etcd, or a copy of our own. They are new to the set's own file, and no key is
 // attached yet. What was left of a lease's time is passed over: it has its full time again.
 func Import(from *bbolt.Tx) (*Set, error) {
-	s := &Set{}
+	s := NewSet()
 	bucket := from.Bucket(backend.Lease)
 	if bucket == nil {
 		return s, nil // of an etcd that never had a lease

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tidwall/btree/v2"
+	"github.com/quorumkv/quorumkv/internal/ordered"
 )
 
 // maxListedKeys is the most keys that a lease keeps in a slice. Most leases have one key, and the smallest B-tree takes over 1 KiB.
@@ -12,8 +12,8 @@ const maxListedKeys = 32
 
 // Keys is an immutable, ordered set of the keys attached to one lease. The zero value is empty.
 type Keys struct {
-	list  []string           // sorted; nil if there is a tree
-	tree  *btree.Set[string] // nil until the list overflows
+	list  []string            // sorted; nil if there is a tree
+	tree  ordered.Set[string] // nil until the list overflows
 	bytes int64
 }
 
@@ -48,8 +48,7 @@ func (k Keys) All() iter.Seq[string] {
 func (k Keys) clone() Keys {
 	k.list = slices.Clone(k.list)
 	if k.tree != nil {
-		shared := *k.tree // Clone writes to its receiver
-		k.tree = shared.Clone()
+		k.tree = k.tree.CloneImmutable()
 	}
 	return k
 }
@@ -57,7 +56,7 @@ func (k Keys) clone() Keys {
 // add inserts a key, and reports whether it was missing.
 func (k *Keys) add(key string) (added bool) {
 	if len(k.list) == maxListedKeys {
-		k.tree = btree.NewSet[string]()
+		k.tree = ordered.NewSet[string]()
 		for _, listed := range k.list {
 			k.tree.Insert(listed)
 		}

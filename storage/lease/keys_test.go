@@ -10,7 +10,7 @@ import (
 // Locks and service registrations have one key per lease, and a cluster can have millions of them.
 func TestLeaseWithOneKeyIsSmall(t *testing.T) {
 	const leases, limit = 10_000, 200
-	var s Set
+	s := NewSet()
 	for id := range int64(leases) {
 		s.Grant(Lease{ID: id + 1, TTL: 60})
 	}
@@ -28,7 +28,7 @@ func TestLeaseWithOneKeyIsSmall(t *testing.T) {
 // A lease grows past maxListedKeys and shrinks again. Every view keeps the keys that it was taken with.
 func TestViewsOfGrowingAndShrinkingLease(t *testing.T) {
 	const id, count, stride = 1, 101, 37 // the stride visits each of the keys once, out of order
-	var s Set
+	s := NewSet()
 	s.Grant(Lease{ID: id, TTL: 60})
 	var model []string
 	var views []*View

@@ -28,9 +28,8 @@ package lease
 import (
 	"slices"
 
-	"github.com/tidwall/btree/v2"
-
 	"github.com/quorumkv/quorumkv/internal/invariant"
+	"github.com/quorumkv/quorumkv/internal/ordered"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
@@ -49,7 +48,7 @@ func (l Lease) Valid() bool { return l.ID != 0 && l.TTL > 0 && l.TTL <= MaxTTL }
 
 // Set is the set of leases.
 type Set struct {
-	leases btree.Map[int64, *held]
+	leases ordered.Map[int64, *held]
 	// attached and attachedBytes are the number and the total length of the keys of all leases.
 	attached      int
 	attachedBytes int64
@@ -62,6 +61,11 @@ type Set struct {
 	view       *View
 	generation uint64
 }
+
+// NewSet returns a set without leases.
+//
+//go:noinline
+func NewSet() *Set { return &Set{leases: ordered.NewMap[int64, *held]()} }
 
 // held is a lease with the keys attached to it.
 type held struct {

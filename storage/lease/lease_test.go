@@ -15,7 +15,7 @@ import (
 )
 
 func TestKeysAreSorted(t *testing.T) {
-	s := &Set{}
+	s := NewSet()
 	s.Grant(Lease{ID: 1, TTL: 5})
 	for _, k := range []string{"b", "a", "c", "b"} {
 		if !s.Attach(1, k) {
@@ -45,7 +45,7 @@ func TestSetRefuses(t *testing.T) {
 		"detaching from nothing":    func(s *Set) { s.Detach(2, "a") },
 	} {
 		func() {
-			s := &Set{}
+			s := NewSet()
 			s.Grant(Lease{ID: 1, TTL: 5})
 			s.Attach(1, "a")
 			defer func() {
@@ -65,7 +65,7 @@ func TestFlushAndLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	s := &Set{}
+	s := NewSet()
 	flush := func() {
 		var b backend.Batch
 		s.Seal(&b)

@@ -75,7 +75,7 @@ func decodeFields(key, fields []byte) (Lease, error) {
 
 // Load reads the leases that a state file holds; no key is attached yet.
 func Load(tx *bbolt.Tx) (*Set, error) {
-	s := &Set{}
+	s := NewSet()
 	bucket := tx.Bucket(backend.Lease)
 	if bucket == nil {
 		return nil, fmt.Errorf("find bucket %s: %w", backend.Lease, backend.ErrDamaged)

@@ -1,11 +1,11 @@
 package lease
 
-import "github.com/tidwall/btree/v2"
+import "github.com/quorumkv/quorumkv/internal/ordered"
 
 // View is an immutable snapshot of a [Set]. It shares its B-trees with the set (copy-on-write), and may be read from any goroutine.
 // A nil View has no leases.
 type View struct {
-	leases        btree.Map[int64, *held]
+	leases        ordered.Map[int64, *held]
 	attached      int
 	attachedBytes int64
 }
@@ -13,7 +13,7 @@ type View struct {
 // View returns a snapshot of the set, in constant time.
 func (s *Set) View() *View {
 	if s.view == nil {
-		s.view = &View{leases: *s.leases.Clone(), attached: s.attached, attachedBytes: s.attachedBytes}
+		s.view = &View{leases: s.leases.Clone(), attached: s.attached, attachedBytes: s.attachedBytes}
 		s.generation++
 	}
 	return s.view

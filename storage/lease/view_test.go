@@ -13,7 +13,7 @@ import (
 func TestViewsAreImmutable(t *testing.T) {
 	const ids = 4
 	rng := rand.New(rand.NewPCG(1, 2))
-	s, model := &Set{}, map[int64]map[string]bool{}
+	s, model := NewSet(), map[int64]map[string]bool{}
 	snapshots := map[*View]map[int64][]string{}
 	for range 20_000 {
 		id, key := 1+rng.Int64N(ids), fmt.Sprint(rng.IntN(500))
@@ -52,7 +52,7 @@ func TestViewsAreImmutable(t *testing.T) {
 }
 
 func TestViewOfAnUnchangedSetIsReused(t *testing.T) {
-	s := &Set{}
+	s := NewSet()
 	s.Grant(Lease{ID: 1, TTL: 1})
 	if first := s.View(); s.View() != first {
 		t.Error("a second snapshot was taken")
