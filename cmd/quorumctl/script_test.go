@@ -59,6 +59,9 @@ import (
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		if *referenceEtcdctl != "" {
+			t.Parallel() // etcdctl never exits in several cases, each of which takes 20 s
+		}
 		f, drills := fakeserver.Start(t), fakedrills.Drills{}
 		places := map[string]string{"$SERVER": f.Address, "$DEAD": fakeserver.DeadAddress(t), "$MUTE": fakeserver.MuteAddress(t),
 			"$DIR": t.TempDir()}
