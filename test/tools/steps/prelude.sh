@@ -9,8 +9,8 @@ trap 'trap - TERM; kill -TERM $$' TERM
 # The previous release, which is the only earlier commit that the tests build.
 previous=6487ac05
 
-# The packages whose unit tests are in the suite unit, and not in unit-short.
-tool_packages='/internal/(backup|takeover|etcddir)(/|$)'
+# The packages whose unit tests are in the suite unit-short. The suite unit has the others.
+core_packages='quorumkv/(raftnode|storage|transport|server|cmd/quorumctl$|internal/judge$|internal/drill$)'
 
 go() { command "${GO:-go}" "$@"; }
 linux() { [ "$(uname -s)" = Linux ]; }

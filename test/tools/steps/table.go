@@ -12,16 +12,16 @@ var scripts = []suite{
 	{name: "format", minutes: 1, what: "gofmt",
 		script: `files=$(gofmt -l .); [ -z "$files" ] || { echo "gofmt would change:" $files; exit 1; }`},
 	// Many unit tests wait for timers, so more of them run at a time than a small machine has cores. Package server takes longest.
-	{name: "unit-short", minutes: 3, what: "the unit tests, at a small size, and without backups and takeovers", script: `
-		go test -vet=off -p 4 -parallel 8 -timeout 30m -short ./server $(go list ./... | grep -Ev "$tool_packages") "$@"
-		go test -C test/tools -vet=off -p 4 -parallel 8 -timeout 30m ./sim/... ./internal/... "$@"
+	{name: "unit-short", minutes: 3, what: "the unit tests of a member and of quorumctl, at a small size", script: `
+		go test -vet=off -p 4 -parallel 8 -timeout 30m -short ./server $(go list ./... | grep -E "$core_packages") "$@"
 		go test -C test/tools -vet=off -run '^TestEveryTestIsInASuite$' ./steps
 		go test -C test -vet=off -parallel 8 -short ./internal/planted "$@"`},
 	// These tests need no other server, because golden files hold etcd's responses.
 	{name: "e2e-short", minutes: 1, what: "a sample of e2e and drills; outside Linux, two drills", script: `
 		if ! linux; then two_drills; exit; fi
-		go test -C test -vet=off -parallel 4 -short -run '^Test(HealthAndStatus|LocalClusterIsResized|Quorumctl|Gateway|SnapshotCatchUp|KVScripts|KillUnderLoad)$' ./e2e
-		go test -C test -vet=off -parallel 4 -short -run '^TestScenarios$/^failover$|^TestFiveMembers$/^split-brain$' ./e2e/drills`},
+		e2e='^Test(HealthAndStatus|LocalClusterIsResized|Quorumctl|Gateway|SnapshotCatchUp|KVScripts|KillUnderLoad)$'
+		drills='^TestScenarios$/^failover$|^TestFiveMembers$/^split-brain$'
+		go test -C test -vet=off -p 2 -parallel 4 -short -run "$e2e|$drills" ./e2e ./e2e/drills`},
 
 	{name: "vet", minutes: 1, background: true, what: "go vet", script: `
 		for module in . test/tools test/internal/s3server deploy/package; do go vet -C $module ./...; done
@@ -32,10 +32,10 @@ var scripts = []suite{
 		tool protogen -check`},
 	{name: "models", minutes: 1, background: true, what: "the models of elections, leases and reads, exhaustively",
 		needs: "spin cc", script: `test/tools/models/check.sh $CASE`},
-	{name: "unit", minutes: 4, what: "the unit tests that unit-short shrinks or omits, at full size", wants: "root git zsh fish systemd", script: `
-		go test -vet=off -p 4 -parallel 8 -timeout 30m -short $(go list ./... | grep -E "$tool_packages") "$@"
+	{name: "unit", minutes: 6, what: "the unit tests that unit-short shrinks or omits, at full size", wants: "root git zsh fish systemd", script: `
+		go test -vet=off -p 4 -parallel 8 -timeout 30m -short $(go list ./... | grep -Ev "$core_packages") "$@"
 		tool retest sized -vet=off -parallel 8 -timeout 30m "$@"
-		go test -C test/tools -vet=off -p 4 -parallel 8 -timeout 30m ./scaling/... ./vet/... ./protogen ./retest ./steps "$@"`},
+		go test -C test/tools -vet=off -p 4 -parallel 8 -timeout 30m ./sim/... ./internal/... ./scaling/... ./vet/... ./protogen ./retest ./steps "$@"`},
 	{name: "compare", minutes: 2, what: "the responses to 52,000 random requests against etcd's, and quorumctl against etcdctl", needs: "linux", script: `
 		etcd=$(programs etcd); etcdctl=$(programs etcdctl)
 		go test -parallel 6 -run '^Test(AgainstEtcdctl|Scripts)$' ./cmd/quorumctl -etcd="$etcd" -etcdctl="$etcdctl"
