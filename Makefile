@@ -29,7 +29,7 @@ test: build ## run the unit tests, simulator seeds, and clusters and drills with
 check: ## run the static checks (4 min)
 	@$(STEPS) format vet lint
 
-presubmit: build ## run the first part of CI, which is the check before a submission (22 min)
+presubmit: build ## run the first part of CI, which is the check before a submission (20 min)
 	@$(STEPS) presubmit
 
 test-full: build ## run all of CI (about 1 h with empty caches)

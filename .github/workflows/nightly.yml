@@ -13,5 +13,5 @@ jobs:
   suites:
     uses: ./.github/workflows/suites.yml
     with:
-      suites: '["ci", "sim", "race", "fuzz", "zoo", "upgrade", "disks", "health", "drills", "parity", "deploy", "soak"]'
+      suites: '["ci", "sim", "race", "scaling", "fuzz", "zoo", "upgrade", "disks", "health", "drills", "parity", "deploy", "soak"]'
       seed-base: nightly-${{ github.run_id }}

@@ -13,12 +13,12 @@ var everyday = []string{"test", "presubmit", "ci"}
 var groups = []suite{
 	{name: "test", minutes: 5, what: "make test, which needs only Go",
 		parts: []string{"format", "unit-short", "sim SEEDS=1..10 FLOOR=false COUNTS=false", "e2e-short"}},
-	{name: "presubmit", minutes: 25, what: "make presubmit",
-		parts: []string{"test", "sim SEEDS=11..1500 CORPUS=true", "sim-planted", "vet", "lint", "models", "unit", "race QUICK=true", "compare"}},
+	{name: "presubmit", minutes: 20, what: "make presubmit",
+		parts: []string{"test", "sim SEEDS=11..500 CORPUS=true FLOOR=false", "vet", "lint", "models", "unit", "compare"}},
 
 	// The parts of release have no options, because a result is saved under its suite's name.
 	{name: "release", minutes: 300, what: "the release gate, which can be resumed",
-		parts: []string{"ci", "sim", "race", "fuzz", "zoo", "upgrade", "disks", "health", "drills", "parity", "deploy"}},
+		parts: []string{"ci", "sim", "race", "scaling", "fuzz", "zoo", "upgrade", "disks", "health", "drills", "parity", "deploy"}},
 	{name: "ci", minutes: 60, what: "make test-full, which CI runs", parts: []string{
 		"presubmit", "chart", "dist-tools", "ansible-lint", "workflows", "e2e", "drills-short", "haproxy", "harnesses", "testbed",
 		"bench-rows RUN=^TestRows$ PREFIX=txn-300",

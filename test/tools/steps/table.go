@@ -35,7 +35,9 @@ var scripts = []suite{
 	{name: "unit", minutes: 6, what: "the unit tests that unit-short shrinks or omits, at full size", wants: "root git zsh fish systemd", script: `
 		go test -vet=off -p 4 -parallel 8 -timeout 30m -short $(go list ./... | grep -Ev "$core_packages") "$@"
 		tool retest sized -vet=off -parallel 8 -timeout 30m "$@"
-		go test -C test/tools -vet=off -p 4 -parallel 8 -timeout 30m ./sim/... ./internal/... ./scaling/... ./vet/... ./protogen ./retest ./steps "$@"`},
+		go test -C test/tools -vet=off -p 4 -parallel 8 -timeout 30m ./sim/... ./internal/... ./vet/... ./protogen ./retest ./steps "$@"`},
+	{name: "scaling", minutes: 3, what: "that the cost of each request grows no faster than its input",
+		script: `go test -C test/tools -vet=off -parallel 8 -timeout 30m ./scaling/... "$@"`},
 	{name: "compare", minutes: 2, what: "the responses to 52,000 random requests against etcd's, and quorumctl against etcdctl", needs: "linux", script: `
 		etcd=$(programs etcd); etcdctl=$(programs etcdctl)
 		go test -parallel 6 -run '^Test(AgainstEtcdctl|Scripts)$' ./cmd/quorumctl -etcd="$etcd" -etcdctl="$etcdctl"
@@ -48,11 +50,12 @@ var scripts = []suite{
 		script: `go test -C deploy/package -timeout 1h ./... "$@"`},
 	{name: "ansible-lint", minutes: 1, background: true, what: "the Ansible collection's build, lint, types and unit tests",
 		needs: "ansible ansible-lint mypy", script: `deploy/ansible/tests/check.sh`},
-	// Three packages run at a time, because each spends much of its time waiting for processes. The longest start first.
-	{name: "e2e", minutes: 14, what: "real processes under ordinary faults, with etcd's clients and the previous release",
+	// Three packages run at a time, because each spends much of its time waiting for processes. The longest start first. The suites
+	// compare and releases have the skipped tests.
+	{name: "e2e", minutes: 18, what: "real processes under ordinary faults, with etcd's clients and the previous release",
 		needs: "linux", wants: "root history age curl openssl dpkg python3 nodejs java", script: `
 		programs etcd etcdctl etcdutl s3server clientv3.5 clientv3.6 clientv3.7 $previous
-		go test -C test -p 3 -parallel 4 -timeout 45m -skip '^TestDifferential$' ./e2e ./e2e/differential ./e2e/tls ./e2e/backup ./e2e/lifecycle ./e2e/takeover ./e2e/clientretry ./e2e/clients ./e2e/consensus ./e2e/embedding ./e2e/examples ./e2e/skewed ./deploy/monitoring ./deploy/packaging "$@"`},
+		go test -C test -p 3 -parallel 4 -timeout 45m -skip '^Test(Differential|BackupsOfEveryRelease.*|(Upgrade|Rollback)MemberByMember|UpgradeDocument|CompressionAfterUpgrade|ReleasedScripts)$' ./e2e ./e2e/differential ./e2e/tls ./e2e/backup ./e2e/lifecycle ./e2e/takeover ./e2e/clientretry ./e2e/clients ./e2e/consensus ./e2e/embedding ./e2e/examples ./e2e/skewed ./deploy/monitoring ./deploy/packaging "$@"`},
 	{name: "drills-short", minutes: 11, what: "the drills in short forms, and the web UI", needs: "linux", wants: "history chromium", script: `
 		programs $previous
 		go test -C test -p 3 -parallel 4 -timeout 45m ./e2e/drills ./e2e/browser "$@"`},
@@ -89,19 +92,9 @@ var scripts = []suite{
 	{name: "drills-external", minutes: 15, what: "the drills with real faults, also on etcd; the reports stay in drills/", needs: "namespaces nftables", script: `
 		programs etcd etcdutl etcd3.5 etcd3.6; dir=$(report_directory)
 		go test -C test -timeout 40m -v ./e2e/drills/external -reports="$dir" "$@"`},
-	{name: "sim", minutes: 8, background: true, what: "the simulator, and what its seeds cover; by default seeds 1,501 to 3,000", script: `sim -seeds 1501..3000 -floor "$@"`},
-	{name: "sim-planted", minutes: 1, background: true, what: "the simulator, on the seeds above 1,500 that planted bugs name", script: `
-		for seed in $(awk '$1 == "detector:" && $2 == "sim" && $3 > 1500 { print $3 }' test/faults/zoo/bugs/*/*.txt | sort -u); do
-			sim -seed $seed -counts=false
-		done`},
-	// TestRequestsAtTheLimit copies gigabytes, which takes a minute under the race detector.
-	{name: "race", minutes: 15, what: "all unit tests, with the race detector; QUICK=true: the concurrent packages", needs: "cc", script: `
+	{name: "sim", minutes: 15, background: true, what: "the simulator, and what its seeds cover; by default seeds 501 to 3,000", script: `sim -seeds 501..3000 -floor "$@"`},
+	{name: "race", minutes: 15, what: "all unit tests, with the race detector", needs: "cc", script: `
 		export CGO_ENABLED=1
-		if [ "$QUICK" ]; then
-			go test -race -skip '^TestRequestsAtTheLimit$' ./server/... ./transport ./internal/env ./internal/fault ./internal/local ./internal/drill ./internal/drill/load ./internal/drill/localcluster ./cmd/quorumctl/drills/live "$@"
-			go test -race -run '^TestReadersBesideTheWriter$' ./storage/mvcc "$@"
-			exit
-		fi
 		go test -race -timeout 30m ./... "$@"
 		go test -C test/tools -race -timeout 30m ./... "$@"
 		go test -C test -race ./internal/planted ./faults/zoo "$@"`},
@@ -168,8 +161,8 @@ var scripts = []suite{
 	{name: "etcd-tests", minutes: 15, what: "etcd's own tests of membership, authentication and --force-new-cluster", needs: "user-namespaces", script: `
 		programs etcdutl; go test -C test/e2e/etcdtests/own -c -tags=e2e -o /dev/null go.etcd.io/etcd/tests/v3/{common,e2e}
 		go test -C test -timeout 45m -v ./e2e/etcdtests "$@"`},
-	{name: "releases", minutes: 3, what: "upgrades from and rollbacks to the previous release, and the directories and backups of every release", needs: "linux history age",
-		script: `programs etcd s3server $previous; go test -C test -timeout 30m -v -run 'Upgrade|Roll[bB]ack|Release' ./e2e ./e2e/backup "$@"`},
+	{name: "releases", minutes: 5, what: "upgrades from and rollbacks to the previous release, and the directories and backups of every release", needs: "linux history age",
+		script: `programs etcd etcdctl etcdutl s3server $previous; go test -C test -timeout 30m -v -run 'Upgrade|Roll[bB]ack|Release' ./e2e ./e2e/backup "$@"`},
 	{name: "takeover", minutes: 20, what: "takeovers after 20 kills of etcd under load, and from etcd 3.5 and 3.6", needs: "linux", wants: "root", script: `
 		programs etcd etcdctl etcdutl
 		go test -C test -timeout 60m -v ./e2e/takeover -kills=20 "$@"
