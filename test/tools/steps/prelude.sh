@@ -10,7 +10,8 @@ trap 'trap - TERM; kill -TERM $$' TERM
 previous=6487ac05
 
 # The packages whose unit tests are in the suite unit-short. The suite unit has the others.
-core_packages='quorumkv/(raftnode|storage|transport|server|cmd/quorumctl$|internal/judge$|internal/drill$)'
+core_packages='quorumkv/(raftnode|transport|storage/(apply|auth|backend|lease|mvcc|snap|wal|watch)|server($|/internal|/port|/token)|'
+core_packages+='(cmd/quorumctl|internal/judge|internal/drill)$)'
 
 go() { command "${GO:-go}" "$@"; }
 linux() { [ "$(uname -s)" = Linux ]; }

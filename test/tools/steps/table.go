@@ -19,7 +19,7 @@ var scripts = []suite{
 	// These tests need no other server, because golden files hold etcd's responses.
 	{name: "e2e-short", minutes: 1, what: "a sample of e2e and drills; outside Linux, two drills", script: `
 		if ! linux; then two_drills; exit; fi
-		e2e='^Test(HealthAndStatus|LocalClusterIsResized|Quorumctl|Gateway|SnapshotCatchUp|KVScripts|KillUnderLoad)$'
+		e2e='^Test(HealthAndStatus|Quorumctl|Gateway|SnapshotCatchUp|KVScripts|KillUnderLoad)$'
 		drills='^TestScenarios$/^failover$|^TestFiveMembers$/^split-brain$'
 		go test -C test -vet=off -p 2 -parallel 4 -short -run "$e2e|$drills" ./e2e ./e2e/drills`},
 
