@@ -32,7 +32,7 @@ check: ## run the static checks (4 min)
 presubmit: build ## run the first part of CI, which is the check before a submission (20 min)
 	@$(STEPS) presubmit
 
-test-full: build ## run all of CI (about 1 h with empty caches)
+test-full: build ## run all of CI (1 h)
 	@$(STEPS) ci
 
 stress: build ## repeat the tests that differ from SINCE=main COUNT=10 times, while all processors are busy

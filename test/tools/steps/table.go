@@ -163,7 +163,7 @@ var scripts = []suite{
 		go test -C test -timeout 45m -v ./e2e/etcdtests "$@"`},
 	{name: "releases", minutes: 5, what: "upgrades from and rollbacks to the previous release, and the directories and backups of every release", needs: "linux history age",
 		script: `programs etcd etcdctl etcdutl s3server $previous; go test -C test -timeout 30m -v -run 'Upgrade|Roll[bB]ack|Release' ./e2e ./e2e/backup "$@"`},
-	{name: "takeover", minutes: 20, what: "takeovers after 20 kills of etcd under load, and from etcd 3.5 and 3.6", needs: "linux", wants: "root", script: `
+	{name: "takeover", minutes: 20, what: "takeovers after kills of etcd under load, 20 by default, and from etcd 3.5 and 3.6", needs: "linux", wants: "root", script: `
 		programs etcd etcdctl etcdutl
 		go test -C test -timeout 60m -v ./e2e/takeover -kills=20 "$@"
 		for version in 3.5 3.6; do
