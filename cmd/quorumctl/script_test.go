@@ -29,7 +29,7 @@ import (
 )
 
 // TestScripts runs the command lines in testdata against the fake server and compares everything a script can see: the
-// requests sent, standard output and error, and the exit code. `go test -run TestScripts -rewrite` writes what is
+// requests sent, standard output and error, and the exit code. `go test -run Script -rewrite` writes what is
 // printed now into the files. With -etcdctl=/path/etcdctl, that program must send and print the same, unless
 // the script says why not.
 //
@@ -59,87 +59,99 @@ import (
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		if filepath.ToSlash(path) == lockScript {
+			return
+		}
 		if *referenceEtcdctl != "" {
 			t.Parallel() // etcdctl never exits in several cases, each of which takes 20 s
 		}
-		f, drills := fakeserver.Start(t), fakedrills.Drills{}
-		places := map[string]string{"$SERVER": f.Address, "$DEAD": fakeserver.DeadAddress(t), "$MUTE": fakeserver.MuteAddress(t),
-			"$DIR": t.TempDir()}
-		secureServers(t, places)
-		etcdctl := *referenceEtcdctl
-		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			switch d.Cmd {
-			case "run":
-				return runScript(t, f, drills, places, etcdctl, d)
-			case "not-in-etcdctl":
-				etcdctl = ""
-				return ""
-			case "fail":
-				var method string
-				var c codes.Code
-				for _, arg := range d.CmdArgs {
-					switch arg.Key {
-					case "method":
-						method = arg.Vals[0]
-					case "code":
-						if err := c.UnmarshalJSON([]byte(`"` + arg.Vals[0] + `"`)); err != nil {
-							t.Fatal(err)
-						}
+		runScriptFile(t, path)
+	})
+}
+
+// TestLockScript runs beside no other test, because lock takes every child of the process for a part of its job.
+func TestLockScript(t *testing.T) { runScriptFile(t, lockScript) }
+
+const lockScript = "testdata/lock"
+
+func runScriptFile(t *testing.T, path string) {
+	f, drills := fakeserver.Start(t), fakedrills.Drills{}
+	places := map[string]string{"$SERVER": f.Address, "$DEAD": fakeserver.DeadAddress(t), "$MUTE": fakeserver.MuteAddress(t),
+		"$DIR": t.TempDir()}
+	secureServers(t, places)
+	etcdctl := *referenceEtcdctl
+	datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+		switch d.Cmd {
+		case "run":
+			return runScript(t, f, drills, places, etcdctl, d)
+		case "not-in-etcdctl":
+			etcdctl = ""
+			return ""
+		case "fail":
+			var method string
+			var c codes.Code
+			for _, arg := range d.CmdArgs {
+				switch arg.Key {
+				case "method":
+					method = arg.Vals[0]
+				case "code":
+					if err := c.UnmarshalJSON([]byte(`"` + arg.Vals[0] + `"`)); err != nil {
+						t.Fatal(err)
 					}
 				}
-				f.Fail(method, c, d.Input)
-				return ""
-			case "alarm":
-				var alarms []pb.AlarmType
-				for _, arg := range d.CmdArgs {
-					for _, kind := range arg.Vals {
-						alarms = append(alarms, pb.AlarmType(pb.AlarmType_value[kind]))
-					}
+			}
+			f.Fail(method, c, d.Input)
+			return ""
+		case "alarm":
+			var alarms []pb.AlarmType
+			for _, arg := range d.CmdArgs {
+				for _, kind := range arg.Vals {
+					alarms = append(alarms, pb.AlarmType(pb.AlarmType_value[kind]))
 				}
-				f.Raise(alarms...)
-				return ""
-			case "leader":
-				lead := f.Lead
-				if d.HasArg("after-removal") {
-					lead = f.HandOver
-				}
-				lead(hexID(t, d.CmdArgs[0].Vals[0]))
-				return ""
-			case "silent":
-				if len(d.CmdArgs) == 0 {
-					f.Hear(nil)
-					return ""
-				}
-				var silent []apiext.SilentMember
-				for i, id := range d.CmdArgs[0].Vals {
-					silent = append(silent, apiext.SilentMember{ID: hexID(t, id), For: time.Hour + time.Duration(i)*time.Second, Longer: i == 0})
-				}
-				f.Hear(apiext.SilentTrailer(silent))
-				return ""
-			case "member", "hold":
-				makeMember(t, d, places["$DIR"])
-				return ""
-			case "snapshot":
-				leaveEtcds(t, filepath.Join(places["$DIR"], d.CmdArgs[0].Vals[0]), d.HasArg("auth"), d.HasArg("rotten"))
-				return ""
-			case "write":
-				writeFiles(t, d, places["$DIR"])
-				return ""
-			case "list":
-				return listFiles(t, filepath.Join(places["$DIR"], d.CmdArgs[0].Vals[0]))
-			case "damage":
-				damageFiles(t, d, places["$DIR"])
-				return ""
-			case "drills":
-				drills = fakedrills.Drills{Refusal: d.Input}
-				for _, arg := range d.CmdArgs {
-					drills.Verdict = drillreport.Verdict(arg.Vals[0])
-				}
+			}
+			f.Raise(alarms...)
+			return ""
+		case "leader":
+			lead := f.Lead
+			if d.HasArg("after-removal") {
+				lead = f.HandOver
+			}
+			lead(hexID(t, d.CmdArgs[0].Vals[0]))
+			return ""
+		case "silent":
+			if len(d.CmdArgs) == 0 {
+				f.Hear(nil)
 				return ""
 			}
-			t.Fatalf("%s: no command %s", d.Pos, d.Cmd)
+			var silent []apiext.SilentMember
+			for i, id := range d.CmdArgs[0].Vals {
+				silent = append(silent, apiext.SilentMember{ID: hexID(t, id), For: time.Hour + time.Duration(i)*time.Second, Longer: i == 0})
+			}
+			f.Hear(apiext.SilentTrailer(silent))
 			return ""
-		})
+		case "member", "hold":
+			makeMember(t, d, places["$DIR"])
+			return ""
+		case "snapshot":
+			leaveEtcds(t, filepath.Join(places["$DIR"], d.CmdArgs[0].Vals[0]), d.HasArg("auth"), d.HasArg("rotten"))
+			return ""
+		case "write":
+			writeFiles(t, d, places["$DIR"])
+			return ""
+		case "list":
+			return listFiles(t, filepath.Join(places["$DIR"], d.CmdArgs[0].Vals[0]))
+		case "damage":
+			damageFiles(t, d, places["$DIR"])
+			return ""
+		case "drills":
+			drills = fakedrills.Drills{Refusal: d.Input}
+			for _, arg := range d.CmdArgs {
+				drills.Verdict = drillreport.Verdict(arg.Vals[0])
+			}
+			return ""
+		}
+		t.Fatalf("%s: no command %s", d.Pos, d.Cmd)
+		return ""
 	})
 }
 

@@ -4,23 +4,24 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"syscall"
 
+	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/local"
 )
 
 // launcherLock keeps a second launcher from changing the files of a running cluster. The kernel releases it if the launcher is killed.
 type launcherLock struct {
 	dir  string
-	file *os.File
+	held *env.Lock
 }
 
 // acquire can be repeated. It does nothing while the directory does not exist, or if its file system has no locks.
 func (l *launcherLock) acquire() error {
-	if l.file == nil {
-		l.file, _ = os.Open(l.dir) // reading the layout reports what is wrong with the directory
+	var err error
+	if l.held == nil {
+		l.held, err = env.LockExclusive(l.dir)
 	}
-	if l.file != nil && errors.Is(syscall.Flock(int(l.file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+	if errors.Is(err, env.ErrInUse) { // reading the layout reports any other error
 		return fmt.Errorf("the cluster in %s is already running\nuse it from this terminal, stop it with Ctrl-C in its own, or choose "+
 			"another --data-dir and --port", l.dir)
 	}
@@ -28,8 +29,8 @@ func (l *launcherLock) acquire() error {
 }
 
 func (l *launcherLock) release() {
-	if l.file != nil {
-		l.file.Close()
+	if l.held != nil {
+		l.held.Close()
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 // On Windows there are clients only: a data directory can be neither used nor read there.
-const lockShared, lockExclusive = 0, 1
+const lockRelease, lockShared, lockExclusive = 0, 1, 2
 
 func lock(int, int) error { return errors.ErrUnsupported }
 

@@ -25,7 +25,7 @@ func OpenReadOnly(root string) (*ReadOnly, error) {
 	} else if !info.IsDir() {
 		return nil, fmt.Errorf("%s is not a directory", path)
 	}
-	dir, err := lockRoot(path, lockShared)
+	dir, err := lockPath(path, lockShared)
 	if err != nil {
 		return nil, fmt.Errorf("lock data directory %s: %w", path, err)
 	}

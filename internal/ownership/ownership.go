@@ -34,7 +34,7 @@ type Dir struct {
 // Claim holds the locks on the parts of a data directory. The zero value holds none.
 type Claim struct {
 	dir    Dir
-	locked []*os.File
+	locked []*env.Lock
 }
 
 // Acquire fails unless the caller, which has locked the data directory itself, may change its files. It writes nothing, and first releases
@@ -105,7 +105,7 @@ func (c *Claim) release() {
 
 // lock locks the parts that are not locked yet. It skips a part that cannot be opened, because the code that reads that part reports the
 // error and its remedy, and a part for which the file system has no locks.
-func (c *Claim) lock(lock func(string) (*os.File, error)) error {
+func (c *Claim) lock(lock func(string) (*env.Lock, error)) error {
 	for _, p := range c.dir.parts() {
 		if p.is(c.dir.Path) || slices.ContainsFunc(c.locked, p.isOpenAs) {
 			continue
@@ -123,7 +123,7 @@ func (c *Claim) lock(lock func(string) (*os.File, error)) error {
 
 // lockIdle is lock for a process that has no file open yet. It also looks for a member of 0.4.0 or earlier, which locks only its data
 // directory.
-func (c *Claim) lockIdle(lock func(string) (*os.File, error)) error {
+func (c *Claim) lockIdle(lock func(string) (*env.Lock, error)) error {
 	if err := c.lock(lock); err != nil {
 		return err
 	}

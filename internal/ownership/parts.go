@@ -79,7 +79,7 @@ func (p part) is(path string) bool {
 	return err == nil && os.SameFile(p.info, info)
 }
 
-func (p part) isOpenAs(f *os.File) bool {
+func (p part) isOpenAs(f *env.Lock) bool {
 	info, err := f.Stat()
 	return err == nil && os.SameFile(p.info, info)
 }

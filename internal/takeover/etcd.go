@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -46,7 +47,7 @@ func (p *preparation) lockEtcd(ctx context.Context) (unlock func(), err error) {
 // tryLockEtcd locks the database, wherever an interrupted switch has left it. It also locks the newest WAL file, because etcd releases
 // the database for a moment when it defragments.
 func (p *preparation) tryLockEtcd() (unlock func(), err error) {
-	var locked []*os.File
+	var locked []io.Closer
 	release := func() {
 		for _, f := range locked {
 			_ = f.Close() // nothing was written

@@ -40,7 +40,7 @@ var scripts = []suite{
 		script: `go test -C test/tools -vet=off -parallel 8 -timeout 30m ./scaling/... "$@"`},
 	{name: "compare", minutes: 2, what: "the responses to 52,000 random requests against etcd's, and quorumctl against etcdctl", needs: "linux", script: `
 		etcd=$(programs etcd); etcdctl=$(programs etcdctl)
-		go test -parallel 6 -run '^Test(AgainstEtcdctl|Scripts)$' ./cmd/quorumctl -etcd="$etcd" -etcdctl="$etcdctl"
+		go test -parallel 6 -run '^Test(AgainstEtcdctl|Scripts|LockScript)$' ./cmd/quorumctl -etcd="$etcd" -etcdctl="$etcdctl"
 		go test -C test -run '^TestDifferential$' ./e2e/differential "$@"`},
 
 	{name: "chart", minutes: 1, background: true, what: "the Helm chart, and that deploy/kubernetes matches it", script: `
