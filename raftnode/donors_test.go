@@ -1,6 +1,9 @@
 package raftnode_test
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // Node 3 applies nothing while it waits for a state, so it does not learn that nodes 4 and 5 have replaced all of its peers.
 func TestRebuildAfterDonorsWereReplaced(t *testing.T) {
@@ -35,5 +38,17 @@ func TestNoRebuildFromPeerBeforeVerdict(t *testing.T) {
 	}
 	if out = s.play(t, "heal; tick all n=200"); !n.stat.Ready {
 		t.Errorf("node 5 has not rebuilt its state: %s\n%s", n.stat.Damage, out)
+	}
+}
+
+// Nodes 4 and 5 diverge alike. Node 5 follows node 4 in the order of donors, and has no snapshot to offer.
+func TestDivergedNodeAsksTheMajorityFirst(t *testing.T) {
+	s := elected(t, "nodes=5 pings=1 check-ticks=50")
+	out := s.play(t, "diverge 4; diverge 5; put 1 a=1; trace on; tick all n=60")
+	if !strings.Contains(out, "n4: -> n1 SnapshotFetch") || strings.Contains(out, "n4: -> n5 SnapshotFetch") {
+		t.Errorf("node 4 has to ask node 1 for a snapshot, and not node 5:\n%s", out)
+	}
+	if n := s.c.node(4); !n.stat.Ready || n.stat.SnapshotsInstalled != 1 {
+		t.Errorf("node 4 has installed %d snapshots: %s", n.stat.SnapshotsInstalled, n.stat.Damage)
 	}
 }
