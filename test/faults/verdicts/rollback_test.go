@@ -99,19 +99,25 @@ func (s *site) restoreQuorumKV(command string) {
 }
 
 // lostAfter returns the number of writes that a rollback to a revision has lost, and the period in which they were acknowledged. It uses
-// neither receipts nor the store's history: the rollback is the longest time in which no member responded.
+// neither receipts nor the store's history: the rollback is the longest time in which no member responded, up to the first write that reused
+// a revision. A later silence can be longer, because a restored etcd holds requests with old tokens until they time out.
 func lostAfter(h *history.History, revision int64) (writes int, period time.Duration) {
 	served := slices.DeleteFunc(slices.Clone(h.Ops), func(op history.Op) bool { return op.Outcome != history.OK })
+	changed := func(op history.Op) bool { return op.Kind == history.Put || op.Applied }
 	before, longest := 0, time.Duration(0)
+	var newest history.Op // the write with the highest revision
 	for i := 1; i < len(served); i++ {
-		if silence := served[i].End - served[i-1].End; silence > longest {
+		op := served[i]
+		if silence := op.End - served[i-1].End; silence > longest {
 			before, longest = i, silence
 		}
+		if changed(op) && op.Revision > newest.Revision {
+			newest = op
+		} else if changed(op) && op.Begin > newest.End {
+			break
+		}
 	}
-	lost := slices.DeleteFunc(served[:before], func(op history.Op) bool {
-		changed := op.Kind == history.Put || op.Applied
-		return !changed || op.Revision <= revision
-	})
+	lost := slices.DeleteFunc(served[:before], func(op history.Op) bool { return !changed(op) || op.Revision <= revision })
 	if len(lost) == 0 {
 		return 0, 0
 	}
