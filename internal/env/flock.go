@@ -11,5 +11,5 @@ const (
 	lockExclusive = syscall.LOCK_EX
 )
 
-// lock does not wait for whoever has the file.
+// lock fails at once if another open file holds a conflicting lock.
 func lock(fd, how int) error { return syscall.Flock(fd, how|syscall.LOCK_NB) }
